@@ -97,7 +97,7 @@ cargo xtask sim [hsm|disasters] [SEED] [--histories N] [--steps N]
                             random histories of the service, of HSMs or of disasters, on a simulated machine, held to a model
 cargo xtask fuzz [TARGET] [--seconds N]
                             one fuzz target, or all of them one after another, a minute each if nobody says
-cargo xtask mutants [NAME]     plants the faults of xtask/mutants/, or those whose names begin so, in a copy of the tree: each must
+cargo xtask mutants [NAME]  plants the faults of xtask/mutants/, or those whose names begin so, in a copy of the tree: each must
                             be caught by its test
 cargo xtask bench [ROW...] [--rounds N] [--seconds N] [--keys N] [--programs FOLDER] [--before FOLDER]
                             the goals of performance, all or those named, beside other servers (docs/design/performance.md)

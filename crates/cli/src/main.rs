@@ -313,8 +313,8 @@ fn main() -> ExitCode {
     // It asks for none itself in any case.
     let _unsupported = rustix::thread::disable_transparent_huge_pages(false);
     name_lookups::stay_inside();
-    if is_started_as(secret_source::errand::COMMAND) {
-        return secret_source::errand::run();
+    if is_started_as(config::secret_source::errand::COMMAND) {
+        return config::secret_source::errand::run();
     }
     if is_started_as(commands::pause::COMMAND) {
         return commands::pause::run();

@@ -9,7 +9,7 @@ use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::{AuditLog, AuditOptions};
 use strongroom_core::key_process::KeyProcess;
 use strongroom_core::state::AccountRule;
-use strongroom_core::unsealed::{Kms, Settings};
+use strongroom_core::unsealed::{Core, Settings};
 use strongroom_crypto::exchange::seal_to;
 use strongroom_key_process::engine::{KeyEngine, Setup};
 use strongroom_key_protocol::Code;
@@ -136,7 +136,7 @@ impl Truth {
         );
         let audit = AuditLog::open(&audit_folder(data), &env, AuditOptions::DEVELOPMENT).unwrap();
         let settings = Settings::new(AccountRule::Every);
-        let kms = Kms::open(
+        let core = Core::open(
             &CATALOG,
             env,
             settings,
@@ -145,9 +145,9 @@ impl Truth {
             Arc::new(audit),
             Arc::default(),
         );
-        let keys = kms.records.list_all_keys(None, 1000).unwrap();
-        let access_keys = kms.records.list_all_access_keys(None, 1000).unwrap();
-        let audit_keys = kms.records.list_audit_keys().unwrap().into_iter();
+        let keys = core.records.list_all_keys(None, 1000).unwrap();
+        let access_keys = core.records.list_all_access_keys(None, 1000).unwrap();
+        let audit_keys = core.records.list_audit_keys().unwrap().into_iter();
         let materials = keys
             .records
             .into_iter()

@@ -26,7 +26,7 @@ use crate::arena::{self, Arena, Heap, Scratch, Source, kernel_page_bytes};
 use crate::channels::Channels;
 use crate::engine::{KeyEngine, Setup, WorkingMemory};
 use crate::jail::{self, Contacts, Protections};
-use crate::random::{self, DrawnTogether};
+use crate::random::{self, BufferedRandom};
 use crate::serve::{Ended, Server};
 use crate::threads::{self, park_forever, thread_arena_bytes, wipe_registers};
 
@@ -184,7 +184,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             scratch: scratch.shelter(),
         };
         let setup = Setup {
-            random: Arc::new(DrawnTogether),
+            random: Arc::new(BufferedRandom),
             clock: Arc::new(SystemClock),
             working_memory: Box::new(scratch),
             key_cache_bytes,

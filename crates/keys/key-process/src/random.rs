@@ -5,20 +5,20 @@
 use std::cell::RefCell;
 
 use strongroom_base::Random;
-use strongroom_base::env::Drawn;
+use strongroom_base::env::RandomBuffer;
 
 /// Enough for four salts and nonces, the usual number of commands in a message on a busy server.
 const DRAWN_BYTES: usize = 128;
 
 thread_local! {
     // Thread-local storage lies in the arena, with the thread's stack.
-    static DRAWN: RefCell<Drawn<DRAWN_BYTES>> = const { RefCell::new(Drawn::nothing()) };
+    static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::nothing()) };
 }
 
 /// A buffered source of randomness. A thread that uses it must call [`forget`] before it waits.
-pub(crate) struct DrawnTogether;
+pub(crate) struct BufferedRandom;
 
-impl Random for DrawnTogether {
+impl Random for BufferedRandom {
     fn fill(&self, out: &mut [u8]) {
         DRAWN.with_borrow_mut(|drawn| drawn.fill(out));
     }
@@ -26,5 +26,5 @@ impl Random for DrawnTogether {
 
 /// Wipes this thread's unused random bytes.
 pub(crate) fn forget() {
-    DRAWN.with_borrow_mut(Drawn::forget);
+    DRAWN.with_borrow_mut(RandomBuffer::forget);
 }

@@ -11,7 +11,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::request::json;
 use strongroom_core::storage::key::USABLE;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use crate::Document;
 use crate::calls::{Request, audited};
@@ -75,7 +75,7 @@ impl Operation for Exchange {
         let key = request.key()?;
         key.require_state(USABLE)?;
         let (_, token) = key.material_in_use()?;
-        let command = hsm::MultiplyPoint {
+        let command = command::MultiplyPoint {
             token,
             public: &request.input().public_key.0,
         };

@@ -11,7 +11,7 @@ use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::repository::AliasName;
 use strongroom_core::unsealed::Core;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use crate::jwk::Point;
 use crate::route::Route;
@@ -88,7 +88,7 @@ pub(crate) fn find_key(
 pub(crate) async fn public_key(core: &Core, key: &Key) -> Result<Point, Failure> {
     key.require_state(USABLE)?;
     let (_, token) = key.material_in_use()?;
-    let command = hsm::GetPublicKey { token };
+    let command = command::GetPublicKey { token };
     let spki = core.key_process.call(&command).await?.der;
     Ok(Point::from_spki(&spki).ok_or(Cause::Encoding("a public key on P-521"))?)
 }

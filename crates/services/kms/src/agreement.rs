@@ -10,7 +10,7 @@ use strongroom_base::Secret;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use super::cryptography::{
     await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,
@@ -43,7 +43,7 @@ impl Operation for DeriveSharedSecret {
         let audience = Audience::of(request.call(), input.recipient.as_ref())?;
         let key = usable_key(&request, KeyUsage::KeyAgreement)?;
         let (_, token) = material_in_use(&request, key)?;
-        let command = hsm::DeriveSharedSecret {
+        let command = command::DeriveSharedSecret {
             token,
             public: &input.public_key.0,
             recipient: audience.key(),
@@ -81,7 +81,7 @@ impl Operation for Encapsulate {
         let input = request.input();
         let key = usable_key(&request, KeyUsage::EncapsulateDecapsulate)?;
         let (_, token) = material_in_use(&request, key)?;
-        let command = hsm::Encapsulate { token };
+        let command = command::Encapsulate { token };
         let made = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         let secret = Secret::new(made.secret.expose().to_vec());
@@ -117,7 +117,7 @@ impl Operation for Decapsulate {
         let ciphertext = &input.shared_secret_ciphertext_blob.0;
         require_length(key.record.spec, ciphertext)?;
         let (_, token) = material_in_use(&request, key)?;
-        let command = hsm::Decapsulate { token, ciphertext };
+        let command = command::Decapsulate { token, ciphertext };
         let opened = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(DecapsulateResponse {

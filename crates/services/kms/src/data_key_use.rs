@@ -7,7 +7,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::key_process::CallError;
 use strongroom_key_protocol::wire::Reader;
-use strongroom_key_protocol::{Code, command as hsm};
+use strongroom_key_protocol::{Code, command};
 
 use crate::cipher::{Cipher, require_usable};
 use crate::cryptography::{canonical_context, encryption_keys, refusal};
@@ -32,7 +32,7 @@ structure! {
     }
 }
 
-/// Applies a data key to an encoded [`hsm::AesMessage`]. There is no output if its tag or padding
+/// Applies a data key to an encoded [`command::AesMessage`]. There is no output if its tag or padding
 /// is wrong, or the key has another length. Without a message, the output is the key's SHA-256.
 pub struct UseDataKey;
 
@@ -74,7 +74,7 @@ impl Operation for UseDataKey {
                 let message = Reader::new(message.0.expose())
                     .field()
                     .map_err(|_| Cause::Encoding("an AES message"))?;
-                let command = hsm::UseDataKey {
+                let command = command::UseDataKey {
                     token,
                     context,
                     data_key,
@@ -83,7 +83,7 @@ impl Operation for UseDataKey {
                 key_process.call(&command).await
             }
             None => {
-                let command = hsm::DigestDataKey {
+                let command = command::DigestDataKey {
                     token,
                     context,
                     data_key,

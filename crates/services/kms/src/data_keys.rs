@@ -13,7 +13,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::key::{MaterialId, Spec};
 
 use super::cipher::{Cipher, cipher_in_use, require_usable};
@@ -55,7 +55,7 @@ impl Operation for GenerateDataKey {
         let (context, recipient) = (&sealing.context, audience.key());
         let (plaintext, ciphertext) = match &sealing.cipher {
             Cipher::Token(token) => {
-                let command = hsm::GenerateDataKey {
+                let command = command::GenerateDataKey {
                     token,
                     context,
                     length,
@@ -109,7 +109,7 @@ impl Operation for GenerateDataKeyWithoutPlaintext {
         let context = &sealing.context;
         let ciphertext = match &sealing.cipher {
             Cipher::Token(token) => {
-                let command = hsm::GenerateDataKeyWithoutPlaintext {
+                let command = command::GenerateDataKeyWithoutPlaintext {
                     token,
                     context,
                     length,
@@ -159,7 +159,7 @@ impl Operation for GenerateDataKeyPair {
         turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
         let audience = Audience::of(request.call(), input.recipient.as_ref())?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
-        let command = hsm::GenerateDataKeyPair {
+        let command = command::GenerateDataKeyPair {
             token: sealing.token()?,
             context: &sealing.context,
             spec: pair_spec(&request, input.key_pair_spec)?,
@@ -209,7 +209,7 @@ impl Operation for GenerateDataKeyPairWithoutPlaintext {
         let input = request.input();
         turns::to_generate(&mut request, key_spec(input.key_pair_spec)).await?;
         let sealing = Sealing::begin(&request, input.encryption_context.as_ref())?;
-        let command = hsm::GenerateDataKeyPairWithoutPlaintext {
+        let command = command::GenerateDataKeyPairWithoutPlaintext {
             token: sealing.token()?,
             context: &sealing.context,
             spec: pair_spec(&request, input.key_pair_spec)?,

@@ -19,7 +19,7 @@ use strongroom_core::storage::records::{KeySpec, KeyUsage};
 use strongroom_core::storage::spec::encryption_scheme;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::key::MaterialId;
 use strongroom_key_protocol::scheme::EncryptionScheme;
 
@@ -221,7 +221,7 @@ async fn moved(
         let plaintext = from.decrypt(request.core(), ciphertext, &[]).await?;
         return to.encrypt(request.core(), plaintext.expose()).await;
     };
-    let command = hsm::ReEncrypt {
+    let command = command::ReEncrypt {
         source,
         source_scheme: from.scheme(),
         source_context: &from.context,
@@ -303,7 +303,7 @@ impl<'k> Side<'k> {
                     .map(CiphertextType);
             }
         };
-        let command = hsm::Encrypt {
+        let command = command::Encrypt {
             token,
             scheme: self.scheme(),
             context: &self.context,
@@ -323,7 +323,7 @@ impl<'k> Side<'k> {
             Cipher::Token(token) => token,
             Cipher::Store(key) => return key.decrypt(&self.context, ciphertext, recipient).await,
         };
-        let command = hsm::Decrypt {
+        let command = command::Decrypt {
             token,
             scheme: self.scheme(),
             context: &self.context,

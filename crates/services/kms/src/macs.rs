@@ -8,7 +8,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyUsage;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use super::cryptography::{
     await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,
@@ -33,7 +33,7 @@ impl Operation for GenerateMac {
         let input = request.input();
         let (key, token) = mac_key(&request, input.mac_algorithm)?;
         let message = input.message.0.expose();
-        let command = hsm::GenerateMac { token, message };
+        let command = command::GenerateMac { token, message };
         let made = await_reply(request.core().key_process.call(&command)).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateMacResponse {
@@ -62,7 +62,7 @@ impl Operation for VerifyMac {
     async fn run(request: Authorized<'_, Self>) -> Result<VerifyMacResponse, Failure> {
         let input = request.input();
         let (key, token) = mac_key(&request, input.mac_algorithm)?;
-        let command = hsm::VerifyMac {
+        let command = command::VerifyMac {
             token,
             message: input.message.0.expose(),
             mac: &input.mac.0,

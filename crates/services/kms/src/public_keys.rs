@@ -9,7 +9,7 @@ use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::spec::Family;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use super::cryptography::{await_reply, key_arn, material_in_use};
 use super::key_stores::token_public_key;
@@ -41,7 +41,7 @@ impl Operation for GetPublicKey {
             der.to_vec()
         } else {
             let (_, token) = material_in_use(&request, key)?;
-            let command = hsm::GetPublicKey { token };
+            let command = command::GetPublicKey { token };
             await_reply(request.core().key_process.call(&command))
                 .await?
                 .der

@@ -5,7 +5,7 @@ use strongroom_aws::kms::{GenerateRandomRequest, GenerateRandomResponse, NumberO
 use strongroom_aws::text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use super::cryptography::await_reply;
 use super::key_stores;
@@ -46,7 +46,7 @@ impl Operation for GenerateRandom {
         let random = match &input.custom_key_store_id {
             Some(id) => key_stores::generate_random(request.call(), id, length, recipient).await?,
             None => {
-                let command = hsm::GenerateRandom { length, recipient };
+                let command = command::GenerateRandom { length, recipient };
                 await_reply(request.core().key_process.call(&command))
                     .await?
                     .plaintext

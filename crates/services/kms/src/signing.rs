@@ -11,7 +11,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyUsage;
 use strongroom_core::storage::spec::signature_scheme;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
 use super::cryptography::{
@@ -47,7 +47,7 @@ impl Operation for Sign {
         )?;
         let signature = match &signing.signer {
             Signer::KeyProcess(token) => {
-                let command = hsm::Sign {
+                let command = command::Sign {
                     token,
                     scheme: signing.scheme,
                     input: signing.input,
@@ -98,7 +98,7 @@ impl Operation for Verify {
         let signature = &input.signature.0;
         match &signing.signer {
             Signer::KeyProcess(token) => {
-                let command = hsm::Verify {
+                let command = command::Verify {
                     token,
                     scheme: signing.scheme,
                     input: signing.input,

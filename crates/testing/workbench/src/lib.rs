@@ -452,7 +452,8 @@ impl Bench {
         self.arrived(&self.root(), region, self.service("kms"), operation, input)
     }
 
-    fn arrived(
+    /// Returns a call that has been authenticated, but not yet authorized.
+    pub fn arrived(
         &self,
         caller: &Caller,
         region: &str,

@@ -71,7 +71,7 @@ use damage::Damage;
 pub use damage::Readable;
 pub use grants::Retiring;
 use grants::{Granted, GranteeName};
-use identities::{Entities, TouchedEntity, table};
+use identities::{Entities, InvalidatedEntity, table};
 pub use identities::{EntityName, EntityRecord};
 pub use key_stores::{KeyStore, KeyStoreName};
 pub use mfa_devices::DeviceName;
@@ -188,7 +188,7 @@ enum Invalidation {
     #[n(5)]
     Timer(#[n(0)] KeyName),
     #[n(6)]
-    Entity(#[n(0)] TouchedEntity),
+    Entity(#[n(0)] InvalidatedEntity),
     #[n(7)]
     Grantee(#[n(0)] GranteeName),
     #[n(8)]
@@ -729,7 +729,7 @@ impl Repository {
             Invalidation::Timer(name) => self.timers.note_change(name),
             Invalidation::Entity(touched) => {
                 self.entities.forget(touched);
-                if let TouchedEntity::Entity(EntityKind::Role, name) = touched {
+                if let InvalidatedEntity::Entity(EntityKind::Role, name) = touched {
                     self.views.note_change(Changed::Role(name));
                 }
             }

@@ -21,7 +21,7 @@ use crate::workbench::Bench;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     /// A call of KMS by the root.
-    Core(&'static str, &'static str),
+    Kms(&'static str, &'static str),
     /// A call of KMS by a user whose signature was verified before anything else happened.
     User(&'static str, &'static str),
     /// A call of IAM by the root.

@@ -14,7 +14,7 @@ const DESCRIPTORS_WITH_APPLICATIONS_MAX: u64 = DESCRIPTORS_MAX + CONNECTIONS_MAX
 
 /// Sets RLIMIT_CORE to zero. Returns whether that succeeded.
 pub(super) fn forbid_core_dumps() -> bool {
-    lower(Resource::KeyEngine, 0)
+    lower(Resource::Core, 0)
 }
 
 /// Lowers RLIMIT_NOFILE to the number that `contacts` needs. Returns whether that succeeded.

@@ -19,7 +19,7 @@ use strongroom_core::storage::scan;
 use strongroom_core::storage::spec::signature_scheme;
 use strongroom_core::unsealed::Core;
 use strongroom_crypto::signature::{Curve, Hash};
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::scheme::SignatureInput;
 use strongroom_pki::{KeyType, SignatureAlgorithm, Unsigned};
 use strongroom_service_kms::transit::is_first_version_retired;
@@ -159,7 +159,7 @@ pub(super) async fn public_key(core: &Core, key: &Key) -> Result<Vec<u8>, Failur
     let (_, token) = key.material_in_use()?;
     Ok(core
         .key_process
-        .call(&hsm::GetPublicKey { token })
+        .call(&command::GetPublicKey { token })
         .await?
         .der)
 }
@@ -190,7 +190,7 @@ pub(super) async fn sign_digest(
         let signature = signer.sign(scheme, SignatureInput::Digest, &digest).await;
         return signature.map_err(token_failure);
     }
-    let command = hsm::Sign {
+    let command = command::Sign {
         token: key.material_in_use()?.1,
         scheme,
         input: SignatureInput::Digest,

@@ -5,7 +5,7 @@ use strongroom_audit::Outcome;
 use strongroom_aws::json::parse;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::key::KeyName;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::context::canonical;
 use strongroom_key_protocol::scheme::EncryptionScheme;
 
@@ -216,7 +216,7 @@ async fn what_was_once_encrypted_with_an_empty_value_opens() {
     };
     let record = bench.core.records.key(&name).unwrap().unwrap();
     let (_, token) = record.material_in_use().unwrap();
-    let command = hsm::Encrypt {
+    let command = command::Encrypt {
         token,
         scheme: EncryptionScheme::Symmetric,
         context: &canonical([("a", "")].into_iter()),

@@ -21,7 +21,7 @@ use strongroom_crypto::cms;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::ciphertext::Maker;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::scheme::EncryptionScheme;
 use strongroom_service_cloudhsm::crypto_user::UserError;
@@ -96,7 +96,7 @@ impl<'k> StoreKey<'k> {
                 }
                 Engine::Proxy(external, token) => {
                     let scheme = EncryptionScheme::Symmetric;
-                    let command = hsm::Encrypt {
+                    let command = command::Encrypt {
                         token,
                         scheme,
                         context,
@@ -133,7 +133,7 @@ impl<'k> StoreKey<'k> {
                 }
                 Engine::Proxy(external, token) => {
                     let inner = self.unwrap(&external, context, blob).await?;
-                    let command = hsm::Decrypt {
+                    let command = command::Decrypt {
                         token,
                         scheme: EncryptionScheme::Symmetric,
                         context,
@@ -178,7 +178,7 @@ impl<'k> StoreKey<'k> {
                     Ok((address(plaintext, recipient)?, blob))
                 }
                 Engine::Proxy(external, token) => {
-                    let command = hsm::GenerateDataKey {
+                    let command = command::GenerateDataKey {
                         token,
                         context,
                         length,

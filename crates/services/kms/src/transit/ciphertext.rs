@@ -12,7 +12,7 @@ use strongroom_base::Secret;
 use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::unsealed::Core;
 use strongroom_crypto::aead;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::cipher::Cipher;
@@ -63,7 +63,7 @@ impl<'c> Parts<'c> {
         context: Option<&EncryptionContextType>,
     ) -> Result<Secret<Vec<u8>>, Failure> {
         let invalid = || refuse(KmsException::InvalidCiphertext);
-        if self.wrapped.len() > hsm::CIPHERTEXT_LENGTH_MAX {
+        if self.wrapped.len() > command::CIPHERTEXT_LENGTH_MAX {
             return Err(invalid());
         }
         let label = self.content.map_or(DIRECT_LABEL, |_| ENVELOPE_LABEL);
@@ -71,7 +71,7 @@ impl<'c> Parts<'c> {
         let opened = match cipher {
             Cipher::Store(key) => key.decrypt(context, self.wrapped, &[]).await?,
             Cipher::Token(token) => {
-                let command = hsm::Decrypt {
+                let command = command::Decrypt {
                     token,
                     scheme: EncryptionScheme::Symmetric,
                     context,
@@ -98,7 +98,7 @@ pub(super) async fn seal(
     context: Option<&EncryptionContextType>,
     plaintext: &[u8],
 ) -> Result<Vec<u8>, Failure> {
-    if !(1..=hsm::PLAINTEXT_LENGTH_MAX).contains(&plaintext.len()) {
+    if !(1..=command::PLAINTEXT_LENGTH_MAX).contains(&plaintext.len()) {
         let context = labelled(context, ENVELOPE_LABEL);
         let (data_key, wrapped) = new_data_key(core, cipher, &context, 32).await?;
         let data_key = Secret::from_slice(data_key.expose());
@@ -114,7 +114,7 @@ pub(super) async fn seal(
     match cipher {
         Cipher::Store(key) => key.encrypt(context, plaintext).await,
         Cipher::Token(token) => {
-            let command = hsm::Encrypt {
+            let command = command::Encrypt {
                 token,
                 scheme: EncryptionScheme::Symmetric,
                 context,
@@ -146,7 +146,7 @@ async fn new_data_key(
     match cipher {
         Cipher::Store(key) => key.generate_data_key(context, length, &[]).await,
         Cipher::Token(token) => {
-            let command = hsm::GenerateDataKey {
+            let command = command::GenerateDataKey {
                 token,
                 context,
                 length,

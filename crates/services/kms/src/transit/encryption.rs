@@ -9,7 +9,7 @@ use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::{KeyOrigin, KeySpec, KeyUsage, MaterialRecord};
 use strongroom_key_protocol::ciphertext::material_id;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use super::ciphertext::{self, Parts};
 use super::{Bytes, Number, SecretBytes, Settings, invalid, material, require_material};
@@ -190,7 +190,7 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
         .token
         .as_deref()
         .filter(|_| key.record.origin == KeyOrigin::External);
-    let command = hsm::DecryptTransit {
+    let command = command::DecryptTransit {
         token: token.ok_or_else(|| refuse(KmsException::InvalidCiphertext))?,
         context: secret_bytes(input.derivation_context.as_ref()),
         associated_data: secret_bytes(input.associated_data.as_ref()),
@@ -203,7 +203,7 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
         return Err(Failure::Conflict);
     }
     let length = ciphertext.len() + command.context.len() + command.associated_data.len();
-    if length > hsm::TRANSIT_INPUT_LENGTH_MAX {
+    if length > command::TRANSIT_INPUT_LENGTH_MAX {
         return Err(invalid(
             "a ciphertext that Vault made has at most 60 KiB here, with its context and associated \
              data; decrypt it in Vault, and encrypt it here",

@@ -9,7 +9,7 @@ use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::records::KeySpec;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use super::{Bytes, Number, SecretBytes, invalid, material};
 use crate::cryptography::{await_reply, material_in_use, note_material};
@@ -58,8 +58,8 @@ impl Operation for Mac {
             _ if derives_macs(&key.record) => with_symmetric_key(&request, key).await?,
             spec if spec.mac_algorithm() == Some(input.algorithm) => {
                 let (_, token) = material_in_use(&request, key)?;
-                let message = message(input, hsm::MESSAGE_LENGTH_MAX)?;
-                let command = hsm::GenerateMac { token, message };
+                let message = message(input, command::MESSAGE_LENGTH_MAX)?;
+                let command = command::GenerateMac { token, message };
                 await_reply(request.core().key_process.call(&command))
                     .await?
                     .mac
@@ -89,10 +89,10 @@ async fn with_symmetric_key(request: &Authorized<'_, Mac>, key: &Key) -> Result<
         .find(|spec| spec.mac_algorithm() == Some(input.algorithm))
         .ok_or(Cause::Invariant("a MAC algorithm has no key spec"))?;
     let token = material.token.as_deref();
-    let command = hsm::TransitMac {
+    let command = command::TransitMac {
         token: token.ok_or(Cause::Inconsistent("an enabled key has no token"))?,
         spec: spec.token(),
-        message: message(input, hsm::TRANSIT_INPUT_LENGTH_MAX)?,
+        message: message(input, command::TRANSIT_INPUT_LENGTH_MAX)?,
     };
     Ok(await_reply(request.core().key_process.call(&command))
         .await?

@@ -10,7 +10,7 @@ use strongroom_core::operation::Input;
 use strongroom_core::storage::records::KeyUsage;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::rsa;
-use strongroom_key_protocol::command as hsm;
+use strongroom_key_protocol::command;
 
 use crate::cryptography::{await_reply, material_in_use, usable_key};
 use crate::key_stores::token_public_key;
@@ -47,7 +47,7 @@ impl Operation for VerifyPss {
             Some(spki) => spki.to_vec(),
             None => {
                 let (_, token) = material_in_use(&request, key)?;
-                let command = hsm::GetPublicKey { token };
+                let command = command::GetPublicKey { token };
                 await_reply(request.core().key_process.call(&command))
                     .await?
                     .der

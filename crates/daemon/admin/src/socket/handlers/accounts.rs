@@ -123,7 +123,7 @@ pub(in crate::socket) async fn explain(
     let resolved = explain::resolve_name(&core, &mut question).await;
     match resolved.and_then(|()| explain::explain(&core, &question)) {
         Ok(explanation) => Ok(Box::new(explanation)),
-        Err(Unexplained::AdminRequest(reason)) => Err(Refusal::Refused(reason)),
+        Err(Unexplained::Question(reason)) => Err(Refusal::Refused(reason)),
         Err(Unexplained::Refused(refusal)) => {
             let text = refusal.message.unwrap_or_default();
             Err(Refusal::Refused(format!(

@@ -101,7 +101,7 @@ pub enum EncryptionKeys {
     Owned,
     /// aws:kms.
     #[n(2)]
-    Core,
+    Kms,
 }
 
 /// PublicAccessBlockConfiguration.

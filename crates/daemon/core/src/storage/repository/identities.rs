@@ -112,8 +112,8 @@ impl Entities {
         policy_uses.clear();
     }
 
-    pub(super) fn forget(&self, touched: &TouchedEntity) {
-        if let TouchedEntity::Entity(
+    pub(super) fn forget(&self, touched: &InvalidatedEntity) {
+        if let InvalidatedEntity::Entity(
             EntityKind::User | EntityKind::Group | EntityKind::Role,
             name,
         ) = touched
@@ -121,16 +121,16 @@ impl Entities {
             self.policy_uses.invalidate(&name.account);
         }
         match touched {
-            TouchedEntity::Entity(EntityKind::User, name) => self.users.invalidate(name),
-            TouchedEntity::Entity(EntityKind::Group, name) => self.groups.invalidate(name),
-            TouchedEntity::Entity(EntityKind::Role, name) => self.roles.invalidate(name),
-            TouchedEntity::Entity(EntityKind::ManagedPolicy, name) => {
+            InvalidatedEntity::Entity(EntityKind::User, name) => self.users.invalidate(name),
+            InvalidatedEntity::Entity(EntityKind::Group, name) => self.groups.invalidate(name),
+            InvalidatedEntity::Entity(EntityKind::Role, name) => self.roles.invalidate(name),
+            InvalidatedEntity::Entity(EntityKind::ManagedPolicy, name) => {
                 self.policies.invalidate(name)
             }
             // Instance profiles are read only by calls that manage them, so they are not cached.
-            TouchedEntity::Entity(EntityKind::InstanceProfile, _) => {}
-            TouchedEntity::Id(id) => self.ids.invalidate(id),
-            TouchedEntity::Account(id) => {
+            InvalidatedEntity::Entity(EntityKind::InstanceProfile, _) => {}
+            InvalidatedEntity::Id(id) => self.ids.invalidate(id),
+            InvalidatedEntity::Account(id) => {
                 self.guardrails.invalidate(id);
                 self.strictness.invalidate(id);
             }
@@ -140,7 +140,7 @@ impl Entities {
 
 /// A cached identity record that a commit replaces.
 #[derive(Encode, Decode)]
-pub(super) enum TouchedEntity {
+pub(super) enum InvalidatedEntity {
     #[n(0)]
     Entity(#[n(0)] EntityKind, #[n(1)] EntityName),
     #[n(1)]
@@ -399,7 +399,7 @@ impl Changes {
         let old_name = old.record.entity().name();
         let changes = self
             .delete(old_name.in_table(table(R::KIND)), old.version)
-            .touching(Invalidation::Entity(TouchedEntity::Entity(
+            .touching(Invalidation::Entity(InvalidatedEntity::Entity(
                 R::KIND,
                 old_name,
             )));
@@ -418,16 +418,19 @@ impl Changes {
     ) -> Self {
         let (name, id) = (record.entity().name(), record.entity().id.clone());
         self.delete(name.in_table(table(R::KIND)), version)
-            .touching(Invalidation::Entity(TouchedEntity::Entity(R::KIND, name)))
+            .touching(Invalidation::Entity(InvalidatedEntity::Entity(
+                R::KIND,
+                name,
+            )))
             .delete(id_store_name(&id), reference_version)
-            .touching(Invalidation::Entity(TouchedEntity::Id(id)))
+            .touching(Invalidation::Entity(InvalidatedEntity::Id(id)))
             .recounting(record, Change::Deleted)
     }
 
     /// Writes an account's record.
     pub fn put_account(self, expect: Expect, account: &AccountRecord) -> Self {
         self.put(super::account_store_name(&account.id), expect, account)
-            .touching(Invalidation::Entity(TouchedEntity::Account(account.id)))
+            .touching(Invalidation::Entity(InvalidatedEntity::Account(account.id)))
     }
 
     /// Returns the entities of one kind that these changes write. They have no version yet.
@@ -447,7 +450,10 @@ impl Changes {
     fn put_entity<R: EntityRecord>(self, expect: Expect, record: &R) -> Self {
         let name = record.entity().name();
         self.put(name.in_table(table(R::KIND)), expect, record)
-            .touching(Invalidation::Entity(TouchedEntity::Entity(R::KIND, name)))
+            .touching(Invalidation::Entity(InvalidatedEntity::Entity(
+                R::KIND,
+                name,
+            )))
     }
 
     fn put_reference(self, expect: Expect, kind: EntityKind, entity: &Entity) -> Self {
@@ -457,7 +463,9 @@ impl Changes {
             name: entity.name().name,
         };
         self.put(id_store_name(&entity.id), expect, &reference)
-            .touching(Invalidation::Entity(TouchedEntity::Id(entity.id.clone())))
+            .touching(Invalidation::Entity(InvalidatedEntity::Id(
+                entity.id.clone(),
+            )))
     }
 }
 

@@ -1,7 +1,12 @@
 //! Operations that need permission on more than one thing, in the order in which AWS asks for it.
 
 use serde_json::{Value, json};
+use strongroom_aws::json::Json;
+use strongroom_aws::shape::NoOutput;
+use strongroom_core::access::authorize::{Authorized, Operation, Target, authorize};
+use strongroom_core::failure::Failure;
 use strongroom_core::identity::Caller;
+use strongroom_core::operation::Input;
 use strongroom_core::storage::records::PoliciesRecord;
 
 use super::{ACCOUNT, DENIED, REGION, allow, deny, end, inline, to, under};
@@ -310,4 +315,44 @@ async fn a_service_has_what_the_key_policy_gives_it() {
         .call_via(&service, "DescribeKey", &json!({"KeyId": key}))
         .await;
     assert_eq!(end(denied).unwrap_err().0, DENIED);
+}
+
+/// An operation whose author has forgotten its targets.
+struct Forgetful;
+
+impl Operation for Forgetful {
+    type Input = NoOutput;
+    type Output = NoOutput;
+
+    fn targets(_: &NoOutput) -> Vec<Target<'_>> {
+        Vec::new()
+    }
+
+    async fn run(_: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
+        Ok(NoOutput)
+    }
+}
+
+#[tokio::test]
+async fn an_operation_with_an_action_is_never_authorized_without_a_decision() {
+    let bench = Bench::new().await;
+    let stranger = PoliciesRecord::default();
+    let stranger = bench.add_user(ACCOUNT, "stranger", stranger).await;
+    let lister = inline(&json!([allow("kms:ListKeys")]));
+    let lister = bench.add_user(ACCOUNT, "lister", lister).await;
+    let is_authorized = |caller: &Caller, targets: &[Target<'static>]| {
+        let input = Input::Json(Json::Null);
+        let call = bench.arrived(
+            caller,
+            REGION,
+            &strongroom_service_kms::SERVICE,
+            "ListKeys",
+            input,
+        );
+        authorize::<Forgetful>(&call, &NoOutput, targets).is_ok()
+    };
+    let forgotten = Forgetful::targets(&NoOutput);
+    assert!(!is_authorized(&stranger, &forgotten));
+    assert!(is_authorized(&lister, &forgotten));
+    assert!(!is_authorized(&lister, &[Target::Caller]));
 }

@@ -236,16 +236,3 @@ async fn a_trail_with_tags_needs_the_permission_to_add_them() {
         assert_eq!(name(answer), expected, "{input}");
     }
 }
-
-#[tokio::test]
-async fn an_empty_list_of_resources_still_needs_the_action() {
-    let (bench, input) = (Bench::new().await, json!({"ResourceIdList": []}));
-    let stranger = PoliciesRecord::default();
-    let stranger = bench.add_user(ACCOUNT, "stranger", stranger).await;
-    let denied = bench.trail_call(&stranger, "ListTags", &input).await;
-    assert_eq!(denied.unwrap_err().exception.name(), DENIED);
-
-    let reader = inline(&json!([allow("cloudtrail:ListTags")]));
-    let reader = bench.add_user(ACCOUNT, "reader", reader).await;
-    bench.trail_call(&reader, "ListTags", &input).await.unwrap();
-}
