@@ -11,6 +11,7 @@ mod aliases;
 mod callers;
 mod changes;
 mod conclusion;
+mod documents;
 mod handover;
 mod keys;
 mod restriction;

@@ -11,6 +11,7 @@ use strongroom_core::request::direct::Request;
 use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_crypto::digest::sha256;
 
+use super::documents::{as_list, conditions, statements, texts};
 use super::{alias_conditions, restriction};
 use crate::team::key_mentions::Mention;
 
@@ -207,10 +208,6 @@ async fn list(
     }
 }
 
-pub(super) fn statements(policy: &Value) -> &[Value] {
-    policy.get("Statement").map_or(&[], as_list)
-}
-
 /// Returns a text such as `Allow kms:Decrypt for ARN, if StringEquals kms:CallerAccount 111122223333`.
 /// It omits the values that the handover adds.
 fn in_words(statement: &Value, successor: &KeyName) -> String {
@@ -241,37 +238,6 @@ fn in_words(statement: &Value, successor: &KeyName) -> String {
     words
 }
 
-/// Returns the operator, the key and the values of each test.
-pub(super) fn conditions(statement: &Value) -> impl Iterator<Item = (&String, &String, &Value)> {
-    let operators = statement.get("Condition").and_then(Value::as_object);
-    operators
-        .into_iter()
-        .flatten()
-        .flat_map(|(operator, tests)| {
-            let tests = tests.as_object().into_iter().flatten();
-            tests.map(move |(key, values)| (operator, key, values))
-        })
-}
-
 fn joined(object: &Value, name: &str) -> String {
     Vec::from_iter(texts(object, name)).join(", ")
-}
-
-/// Returns the texts in a member that is a text, a list of them, or an object with such members.
-pub(super) fn texts<'v>(object: &'v Value, name: &str) -> impl Iterator<Item = &'v str> + use<'v> {
-    let values = match object.get(name) {
-        Some(Value::Object(members)) => Vec::from_iter(members.values()),
-        member => Vec::from_iter(member),
-    };
-    values
-        .into_iter()
-        .flat_map(as_list)
-        .filter_map(Value::as_str)
-}
-
-/// The policy language allows a single value in place of a list.
-fn as_list(value: &Value) -> &[Value] {
-    value
-        .as_array()
-        .map_or(std::slice::from_ref(value), Vec::as_slice)
 }

@@ -12,7 +12,8 @@ use strongroom_policy::{
 };
 
 use super::Replacement;
-use super::access::{self, Access, conditions, statements, texts};
+use super::access::{self, Access};
+use super::documents::{conditions, statements, texts};
 
 const ALIASES_KEY: &str = "kms:resourcealiases";
 

@@ -11,7 +11,7 @@ use strongroom_core::failure::{Cause, Failure, Unreadable};
 use strongroom_core::request::direct::{Request, require_unchanged};
 
 use super::Replacement;
-use super::access::statements;
+use super::documents::statements;
 
 const SID: &str = "ReplacedKeyDoesNotEncrypt";
 /// The time for calls that chose the former key just before an alias or a default changed.
