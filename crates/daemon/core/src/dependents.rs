@@ -1,9 +1,10 @@
 //! Finds the resources that depend on KMS keys. Each service declares its kinds of them in its
 //! [`Definition`](crate::catalog::Definition).
 //!
-//! INVARIANT: a search for a caller depends only on what that caller may read, and names each check
-//! that it omits. So test a permission before you compare a key. Only a [`page`] differs: its caller
-//! controls the key, and must not be stopped by resources that do not use it.
+//! INVARIANT: the result of a caller's search depends only on what that caller may read, and names
+//! each check that was omitted. Therefore check the permission to read a resource before you
+//! compare its key. The only exception is [`page`]: its caller controls the key, and must not be
+//! blocked by unreadable resources that do not use the key.
 
 pub mod moving;
 pub mod policies;
@@ -31,7 +32,8 @@ use crate::unsealed::Core;
 
 /// The most resources that one group names.
 const RESOURCES_MAX: usize = 100;
-/// A [`Page`] ends with the first part of a table at which it has this many resources.
+/// A [`Page`] ends once it has at least this many resources. The limit is checked after each batch
+/// of records, so a page can exceed it.
 const PAGE_RESOURCES: usize = 256;
 
 /// A kind of resource that can depend on a key.
@@ -151,7 +153,8 @@ pub fn kinds(core: &Core) -> Vec<&'static Kind> {
 }
 
 /// Returns the dependents of one kind in the caller's account, from `start` on. Unlike [`find`], it
-/// names every resource, and has a gap only if it would name one that the caller may not list.
+/// names every resource, and a missing permission to list causes a gap only if it hides a resource
+/// that uses `key`. A damaged record also causes a gap.
 pub async fn page(
     core: &Core,
     requester: &Requester<'_>,
@@ -282,7 +285,8 @@ pub fn resolve_key(
 }
 
 impl Search<'_> {
-    /// Returns whether the caller has `action` on `resource_ref`, and notes a gap if not.
+    /// Returns whether the caller has `action` on `resource_ref`, and notes a gap if not. Always
+    /// returns true if the search [is for moving](Self::is_for_moving).
     pub fn may(&mut self, action: &str, resource_ref: &ResourceRef<'_>) -> Result<bool, Failure> {
         if self.is_for_moving() || self.is_allowed(action, resource_ref)? {
             return Ok(true);
@@ -332,7 +336,7 @@ impl Search<'_> {
         let leading = account.as_ref().map(|account| account.as_str().as_bytes());
         loop {
             aside().await;
-            // A visit can read further records.
+            // The batch is smaller than usual, because each call of `visit` can read more records.
             let page = self.core.records.list_readable::<R>(
                 table,
                 leading.as_slice(),
@@ -360,8 +364,8 @@ impl Search<'_> {
         }
     }
 
-    /// Returns whether the resources are listed in order to move them. Each step then checks its own
-    /// permissions, and no note is shown.
+    /// Returns whether the resources are listed in order to move them to another key. Each step of
+    /// the move then checks its own permissions, and [`Dependent::note`] is not shown.
     pub fn is_for_moving(&self) -> bool {
         self.paging.is_some()
     }

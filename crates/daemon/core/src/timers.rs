@@ -112,7 +112,8 @@ impl Routine for Ticks {
 }
 
 async fn tick(core: &Arc<Core>, ticks: &mut u32) {
-    // On every node, because another may lead when there is room again.
+    // Every node tracks whether the store is full, because any of them may be the leader that must
+    // postpone deletions once the store has room again.
     core.observe_deletion_grace();
     if !core.is_current() {
         return;
@@ -165,7 +166,8 @@ async fn tick(core: &Arc<Core>, ticks: &mut u32) {
 async fn handle_damage(core: &Core) -> Result<(), Failure> {
     let records = &core.records;
     for name in records.keys_with_damaged_timers().await? {
-        // On hold it stays damaged, so that `resume` cannot miss it between two lists.
+        // A timer is not rebuilt while the server is on hold. `resume` lists the readable timers
+        // and then the damaged ones, so it would miss a timer that is rebuilt in between.
         if let Some(_lead) = core.lead().filter(|_| core.may(Activity::RunSchedules)) {
             skip_damage(records.rebuild_timer(&name).await)?;
         }
@@ -223,7 +225,7 @@ async fn flush(core: &Arc<Core>, schedule: Schedule) -> Result<(), Failure> {
 
 fn note_outcome(core: &Core, job: &'static str, result: Result<(), Failure>) {
     core.record_job(job, result.as_ref().err());
-    // From then on, the condition `job_failing` is logged instead.
+    // Once the job has raised the condition `job_failing`, that is logged instead of each failure.
     if !core.health.has_findings(job) {
         log_failure(job, result);
     }
@@ -338,7 +340,8 @@ async fn run_due_timer(core: &Core, name: &KeyName) -> Result<(), Failure> {
     }
 }
 
-/// Expires the material of a key that outlasts its deletion date, which hides later timers.
+/// Expires the overdue material of a key that still exists after its deletion date. The deletion
+/// remains the key's next timer, so its expiry timer would never run.
 async fn expire_overdue(core: &Core, key: &Arc<Key>) -> Result<(), Failure> {
     match key.record.expiration().flatten() {
         Some(due) if UnixMillis::from(due) <= core.deletion_time() => {

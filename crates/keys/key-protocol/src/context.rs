@@ -2,8 +2,11 @@
 
 use crate::wire::Field;
 
-/// `pairs` sorted by the bytes of their keys, each key and value preceded by its length as u32: no
-/// two different contexts have the same form. An empty context has the empty form. Keys must be distinct.
+/// Returns the canonical form of an encryption context, whose keys must be distinct.
+///
+/// The pairs are sorted by the bytes of their keys, and each key and value is preceded by its
+/// length as a `u32`, so no two different contexts have the same form. The form of an empty context
+/// is empty.
 pub fn canonical<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<u8> {
     let mut sorted: Vec<(&str, &str)> = pairs.collect();
     sorted.sort_unstable();

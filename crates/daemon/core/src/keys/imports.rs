@@ -182,7 +182,8 @@ pub async fn delete(
     let record = without(state, key, |one| one.id == *id).await?;
     let changes = (state.records).change_key(Changes::default(), key, &record)?;
     match key.record.has_all_material() {
-        // An earlier version may have imported material again, and left its expiry.
+        // An earlier release may have reimported the material without removing the record of its
+        // expiry.
         true => state.records.remove_expiry(changes, &record).map(Some),
         false => Ok(Some(changes)),
     }

@@ -38,7 +38,7 @@ pub(crate) fn token_state(state: KeyState) -> TokenState {
     }
 }
 
-/// When a window of so many days is over that begins now.
+/// Returns the end of a waiting period of `days` days that begins now.
 pub fn end_of_window(state: &State, days: u32) -> Millis {
     state.later_time().plus(DAY * days).into()
 }

@@ -1,6 +1,8 @@
-//! Renews the lease while etcd does not answer, or has lost its data. A change is acknowledged only
-//! a full lease after it has reached the copy of the node that acknowledges it, unless this node has
-//! it too. So if no node is ahead of this one at some moment, this one can serve for a lease from then.
+//! Renews this node's lease while etcd does not answer, or has lost its data.
+//!
+//! If this node lacks a change, another node acknowledges it only after having had it in its own
+//! copy for a full lease period. Therefore, if no node is ahead of this one at some instant, this
+//! node can safely serve for one lease period from that instant.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +26,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         sleep(RENEW_INTERVAL).await;
         let is_needed = nodes.is_store_silent.load(Ordering::SeqCst) && nodes.has_sought_original();
         let obstacle = is_needed.then(|| nodes.renew_from_peers().err()).flatten();
-        // Once etcd answers again, its check names the remedy.
+        // Once etcd answers again, the regular check against etcd reports any problem and its
+        // remedy.
         let obstacle = obstacle.filter(|_| nodes.is_without_store());
         let problem = obstacle.map(Problem::passing);
         nodes.set_problem(|problems| &mut problems.failsafe, problem);
@@ -55,7 +58,8 @@ impl Nodes {
     /// Undoes [`Nodes::serve_read_only`], if it applies.
     pub fn end_read_only(&self) {
         if locked(&self.excused).take().is_some() {
-            // No leader is obliged to wait for that lease.
+            // End the lease that the override allowed, because a leader may acknowledge changes
+            // without waiting for it to expire.
             self.end_lease();
         }
     }

@@ -843,8 +843,8 @@ impl Repository {
     }
 }
 
-/// A key's cache invalidations, in order. The policy is first, so no new key has its old policy
-/// beside it.
+/// The cache invalidations for a key, in order. The policy is invalidated first, so that a reader
+/// cannot get the new record of a key together with its old policy.
 pub const KEY_INVALIDATIONS: [fn(&Repository, &KeyName); 2] = [
     |records, name| records.policies.invalidate(name),
     |records, name| records.keys.invalidate(name),

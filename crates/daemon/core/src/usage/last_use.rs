@@ -76,7 +76,7 @@ pub struct LastUses<U: Usage = KeyUsageRecord> {
     added: Mutex<Vec<U::Key>>,
     /// Whether the last attempt to store first uses failed.
     has_failed: AtomicBool,
-    /// Held while the local store takes a copy.
+    /// Held while the buffer is copied to the local store.
     saving: tokio::sync::Mutex<()>,
 }
 
@@ -268,8 +268,8 @@ pub fn of(
     Ok(noted.into_iter().chain(stored).max_by_key(|used| used.time))
 }
 
-/// Stores the first uses of idle keys at once, and the shards whose turn it is when they are due.
-/// Returns whether anything was due.
+/// Stores the first use of each idle key immediately. If a flush is due, also stores the shards
+/// whose turn it is. Returns whether anything was due.
 pub async fn flush_if_due<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<bool, Failure> {
     let is_due = uses.is_due(state.env.clock.monotonic());
     // A node retries at once, because policies on other nodes can depend on a first use.

@@ -220,7 +220,8 @@ impl Writer {
         }
         match self.attempt(&batch) {
             Ok(outcomes) => answer_each(batch, outcomes),
-            // One of them touches what is damaged; the others shall not suffer for it.
+            // At least one commit touches damaged data. Retry each separately, so that the others
+            // can succeed.
             Err(StoreError::Damaged) if batch.len() > 1 => {
                 for waiting in batch {
                     self.serve(vec![waiting]);
@@ -256,8 +257,9 @@ impl Writer {
         }
         drop(anchorage);
         if !shared.is_surveyed.load(Ordering::Relaxed) {
-            // The manifest that told of its rows fits no more, should somebody have copied it. A store that takes no change now
-            // goes without.
+            // The rows were loaded from a manifest. A new statement invalidates that manifest, so
+            // that a copy of it cannot be used again. A store that currently rejects changes
+            // continues without a new statement.
             let _restated = self.renew_statement();
         }
         Ok(self.committed())
@@ -300,8 +302,8 @@ impl Writer {
         free >= self.options.free_bytes_reserve.saturating_add(bytes)
     }
 
-    /// All of `batch` in one transaction, which is on disk and anchored when this returns its outcomes. On
-    /// an error nothing has happened.
+    /// Applies all of `batch` in one transaction, and returns the outcomes once that is durable and
+    /// anchored. After an error, the store is unchanged.
     fn attempt(&mut self, batch: &[Waiting]) -> Result<Vec<Outcome>, StoreError> {
         if batch.is_empty() {
             return Ok(Vec::new());

@@ -127,12 +127,14 @@ impl Verified {
             return if store == anchor {
                 self.fit_root(store)
             } else {
-                // Given in another life, to a commit that was never answered.
+                // Another run of the key process issued the same sequence, for a commit that was
+                // never acknowledged.
                 Fit::StoreBehind
             };
         }
         if store.base == anchor.sequence {
-            // The crash came before the anchor was written: what the store has beyond it was never answered.
+            // A crash occurred after the store committed but before the anchor was written. The
+            // changes beyond the anchor's position were never acknowledged.
             self.fit_root(store)
         } else {
             Fit::AnchorBehind

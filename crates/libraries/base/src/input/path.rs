@@ -6,7 +6,8 @@ use super::is_blank;
 
 /// Resolves a path from a configuration file in `folder`, ignoring surrounding white space.
 pub fn configured(folder: &Path, path: &Path) -> Result<PathBuf, &'static str> {
-    // An ordinary path is not looked up, because its disk may hang.
+    // Check whether the path exists only if it has surrounding white space, because an access to
+    // its disk may hang.
     let text = path
         .to_str()
         .filter(|text| text.trim_matches(is_blank) == *text || is_absent(&folder.join(path)));

@@ -12,7 +12,8 @@ use crate::storage::key::KeyName;
 use crate::storage::records::{KeyOrigin, KeyRecord, Millis, records};
 use crate::storage::scan::{Listed, RECORDS_AT_ONCE};
 
-/// An expiry of material. Earlier versions never remove it, so readers must check the key.
+/// Records that a key's material expired. Earlier releases never remove this record, so it can be
+/// stale, and readers must check the key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ExpiredKeyRecord {
     /// The key.

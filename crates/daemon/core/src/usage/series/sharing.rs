@@ -22,7 +22,8 @@ pub async fn share_next(
     after: Option<&Cursor>,
 ) -> Result<Option<Cursor>, Failure> {
     let page = state.local_records().list_all_series(after, 1)?;
-    // A single server keeps custom metrics in its main store, so these are of the node.
+    // Custom metrics are not moved. A single server keeps them in its main store, so any in the
+    // local store were recorded after it became a node.
     for found in page
         .records
         .iter()

@@ -37,7 +37,8 @@ impl SigningWatch {
             self.awaited.get_or_insert((status.sequence, now));
         }
         let covered = status.last_checkpoint.map_or(0, |last| last.sequence);
-        // A log that replaces a reverted one is shorter.
+        // The log becomes shorter when a reverted log is replaced, so limit the awaited length to
+        // the current one.
         if self
             .awaited
             .is_some_and(|(sequence, _)| sequence.min(status.sequence) <= covered)
