@@ -48,14 +48,10 @@ impl TrustRoots {
             return Err(RootRejected::NotPem);
         }
         let text = saved::decode(input).map_err(|_| RootRejected::NotPem)?;
-        let blocks = pem::decode(text.expose()).map_err(RootRejected::Malformed)?;
         // Another kind of block, such as a private key, is a mistake to report.
-        if blocks
-            .iter()
-            .any(|block| block.kind != pem::Kind::Certificate)
-        {
-            return Err(RootRejected::NotPem);
-        }
+        let blocks = pem::contents_if_only(text.expose(), pem::Kind::Certificate)
+            .map_err(RootRejected::Malformed)?
+            .ok_or(RootRejected::NotPem)?;
         if blocks.is_empty() {
             return Err(RootRejected::None);
         }
@@ -64,7 +60,7 @@ impl TrustRoots {
         }
         let roots = blocks.iter().enumerate();
         let roots = roots.map(|(position, block)| {
-            read(block.der.expose()).ok_or(RootRejected::NotAnAuthority(position.saturating_add(1)))
+            read(block).ok_or(RootRejected::NotAnAuthority(position.saturating_add(1)))
         });
         Ok(Self(roots.collect::<Result<_, _>>()?))
     }

@@ -10,6 +10,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::{FileFault, Secret, saved};
 
+const BEGIN: &str = "-----BEGIN ";
 const NOT_TEXT: &str = "the file is not UTF-8 text and must be PEM, which Windows calls Base-64; \
     convert DER or PKCS #12 with `openssl`, or save it as UTF-8";
 
@@ -85,8 +86,12 @@ pub fn read(file: impl Read, path: &Path, bytes_max: u64) -> Result<Secret<Strin
 pub fn decode(text: &str) -> Result<Vec<Block>, Error> {
     // The parser would skip such a block, and a bundle would silently lose a certificate.
     let mut lines = text.split(['\n', '\r']);
-    if lines.any(|line| line.rfind("-----BEGIN ").is_some_and(|at| at > 0)) {
+    if lines.any(|line| line.rfind(BEGIN).is_some_and(|at| at > 0)) {
         return Err(Error::MisplacedBegin);
+    }
+    // It would join a block that has lost its end with the next.
+    if text.matches(BEGIN).count() > text.matches("-----END ").count() {
+        return Err(Error::MissingEnd);
     }
     <(Kind, Vec<u8>)>::pem_slice_iter(text.as_bytes())
         .map(|section| match section {
@@ -109,6 +114,15 @@ pub fn decode(text: &str) -> Result<Vec<Block>, Error> {
 pub fn contents(text: &str, kind: Kind) -> Result<Vec<Vec<u8>>, Error> {
     let blocks = decode(text)?.into_iter().filter(|block| block.kind == kind);
     Ok(blocks.map(|block| block.der.expose().clone()).collect())
+}
+
+/// Like [`contents`], but returns `None` if `text` has a block with any other label.
+///
+/// # Errors
+/// A block is malformed.
+pub fn contents_if_only(text: &str, kind: Kind) -> Result<Option<Vec<Vec<u8>>>, Error> {
+    let found = contents(text, kind)?;
+    Ok((found.len() == text.matches(BEGIN).count()).then_some(found))
 }
 
 /// Returns the certificates in `text`.

@@ -23,14 +23,7 @@ pub(crate) fn decode(input: &[u8], kind: Kind) -> Result<Vec<Vec<u8>>, pem::Erro
             .replace(" NEW CERTIFICATE REQUEST-", " CERTIFICATE REQUEST-");
         text = Secret::new(relabelled);
     }
-    let blocks = pem::decode(text.expose())?;
-    if blocks.iter().any(|block| block.kind != kind) {
-        return Ok(Vec::new());
-    }
-    Ok(blocks
-        .iter()
-        .map(|block| block.der.expose().clone())
-        .collect())
+    Ok(pem::contents_if_only(text.expose(), kind)?.unwrap_or_default())
 }
 
 /// Like [`decode`], for the certificates in `parameter`.
@@ -50,11 +43,12 @@ mod tests {
         let label = "CERTIFICATE REQUEST";
         let block = format!("-----BEGIN {label}-----\r\nAQ\r\nID\r\n-----END {label}-----");
         let other = block.replace(label, "PRIVATE KEY");
-        let cases: [(String, Result<usize, Error>); 6] = [
+        let cases: [(String, Result<usize, Error>); 7] = [
             (format!("\u{feff}{block}"), Ok(1)),
             (block.replace(label, "NEW CERTIFICATE REQUEST"), Ok(1)),
             (format!("a\n{block}\nb\n{block}"), Ok(2)),
             (format!("{block}\n{other}"), Ok(0)),
+            (format!("{block}\n{}", block.replace(label, "PKCS7")), Ok(0)),
             (block.replace("\r\n", " "), Err(Error::MissingEnd)),
             (block.replace("AQ", "A!"), Err(Error::InvalidBase64)),
         ];

@@ -5,7 +5,7 @@ const PUBLIC: &str = "-----BEGIN PUBLIC KEY-----\nQUJD\nREVG\n-----END PUBLIC KE
 #[test]
 fn blocks_are_read_and_never_repaired() {
     let private = PUBLIC.replace("PUBLIC", "PRIVATE");
-    let cases: [(String, Result<usize, Error>); 15] = [
+    let cases: [(String, Result<usize, Error>); 16] = [
         (PUBLIC.to_owned(), Ok(1)),
         (PUBLIC.trim_end().to_owned(), Ok(1)),
         (PUBLIC.replace('\n', "\r\n"), Ok(1)),
@@ -14,6 +14,10 @@ fn blocks_are_read_and_never_repaired() {
         (String::new(), Ok(0)),
         (PUBLIC.replace("PUBLIC KEY", "UNKNOWN"), Ok(0)),
         (format!("{PUBLIC}  {PUBLIC}"), Err(Error::MisplacedBegin)),
+        (
+            format!("-----BEGIN PUBLIC KEY-----\nQUJD\n{PUBLIC}"),
+            Err(Error::MissingEnd),
+        ),
         (PUBLIC.trim_end().repeat(2), Err(Error::MisplacedBegin)),
         (PUBLIC.replace('\n', ""), Err(Error::MissingEnd)),
         (PUBLIC.replace('\n', " "), Err(Error::MissingEnd)),
