@@ -23,8 +23,8 @@ pub(super) const TRANSIT_REMEDY: &str = "Vault clients name the key in every cal
     Raise its min_decryption_version only if nothing but Vault clients has used the key, because \
     that makes all earlier data unreadable.";
 const MANUAL_REMEDY: &str = "Create the new key and give it its users. Then use `strongroom alias \
-    move`, `secret change-key` and `parameter change-key`. `strongroom key dependents` shows what \
-    still needs the former key.";
+    move`, `secret change-key` and `parameter change-key`, and move its buckets. \
+    `strongroom key dependents` shows what still needs the former key.";
 
 /// Returns the key to replace. An alias has moved by the time that a replacement is repeated, so it
 /// can mean the predecessor of `named`.
