@@ -46,7 +46,7 @@ def test_removing_a_user_ends_its_role_sessions_for_good(folder: pathlib.Path) -
         follower.configure()
         [made] = re.findall(r"--backup (\S+)", follower.command("restore", backup))
         follower.spawn()
-        eventually(lambda: "the anchor is missing or invalid" in follower.log())
+        eventually(follower.awaits_acceptance)
         follower.command("anchor", "accept", "--backup", made)
         follower.wait_until_ready()
         for session in (dave, finn):

@@ -25,7 +25,7 @@ def test_each_hsm_returns_to_its_node(folder: pathlib.Path) -> None:
         first.configure()
         [made] = re.findall(r"--backup (\S+)", first.command("restore", backup))
         first.spawn()
-        eventually(lambda: "the anchor is missing or invalid" in first.log())
+        eventually(first.awaits_acceptance)
         first.command("anchor", "accept", "--backup", made)
         first.wait_until_ready()
         until(lambda: zones.states(first), lambda states: states == {"a": "ACTIVE", "b": "ACTIVE"})

@@ -114,7 +114,7 @@ def open_restored(node: Node) -> None:
     """Starts a restored server, and waits until it can be accepted."""
     (node.folder / "server.log").unlink(missing_ok=True)
     node.spawn()
-    wait(node, lambda: "the anchor is missing or invalid" in node.log())
+    wait(node, node.awaits_acceptance)
 
 
 def accept(node: Node, printed: str) -> None:

@@ -136,6 +136,14 @@ class Node(Operator):
             eventually(is_ready_or_gone)
         assert self.process.poll() is None and self.is_ready(), f"{self.name}: {self.log()[-3000:]}"
 
+    def awaits_acceptance(self) -> bool:
+        """Whether a restored server can take `anchor accept`. It logs the need before it binds its socket."""
+        if "the anchor is missing or invalid" not in self.log():
+            return False
+        command = [self.program, "status", "--config", "server.toml"]
+        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=240, check=False)
+        return "cannot reach a server" not in done.stderr
+
     def stop(self) -> None:
         self.is_running = False
         super().stop()

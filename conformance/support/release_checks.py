@@ -167,6 +167,6 @@ def start_restored(node: Node, printed: str) -> None:
     """Starts a single server, and accepts the backup that `restore` printed."""
     [made] = re.findall(r"--backup (\S+)", printed)
     node.spawn()
-    until(node.log, lambda log: "the anchor is missing or invalid" in log)
+    until(node.awaits_acceptance, bool)
     node.command("anchor", "accept", "--backup", made)
     node.wait_until_ready()

@@ -111,7 +111,7 @@ def set_aside(node: Node) -> None:
 def accept(node: Node, printed: str) -> None:
     """Starts a restored server, and runs the command that `restore` printed."""
     node.spawn()
-    eventually(lambda: "the anchor is missing or invalid" in node.log())
+    eventually(node.awaits_acceptance)
     node.command("anchor", "accept", "--backup", printed.split()[-1])
     node.wait_until_ready()
 

@@ -283,7 +283,7 @@ def test_deleted_material_an_hsm_lockout_and_a_restore_arrive(server: Node, webh
     server.data.rename(server.folder / "old")
     printed = server.command("restore", "copy.backup")
     server.spawn()
-    eventually(lambda: "the anchor is missing or invalid" in server.log())
+    eventually(server.awaits_acceptance)
     server.command("anchor", "accept", "--backup", printed.split()[-1])
     wait_for(webhook, Name="restore_hold", State="began")
     server.command("resume", "--yes")

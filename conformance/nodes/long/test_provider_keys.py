@@ -67,7 +67,7 @@ def test_rotations_reach_all_nodes_and_a_restored_server(pair: Nodes, issuer: Is
     a.configure()
     [backup] = re.findall(r"--backup (\S+)", a.command("restore", str(tmp_path / "backup")))
     a.spawn()
-    until(a.log, lambda log: "the anchor is missing or invalid" in log)
+    until(a.awaits_acceptance, bool)
     a.command("anchor", "accept", "--backup", backup)
     a.wait_until_ready()
     assert accepted(a, "first", "fourth") == ["fourth"]
