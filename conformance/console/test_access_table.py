@@ -237,4 +237,4 @@ def test_a_session_is_offered_what_its_session_policy_leaves(console: Console, a
     console.field("Session token").fill(session["Credentials"]["SessionToken"])
     console.sign_in(session["Credentials"], f"keys/{key}")
     console.click("Key actions")
-    expect(console.main.locator(".menu > *")).to_have_text(["Edit description", "Schedule key deletion"])
+    expect(console.main.locator(".menu > *")).to_have_text(["Edit description", "Replace key", "Schedule key deletion"])

@@ -13,7 +13,7 @@ EXPECTED = {
     "audit list --json": "TLSv1.",
     "audit list --key KEY": "kms:Encrypt",
     "audit list --operation ImportKeyMaterial": "ImportKeyMaterial",
-    "audit list --operation ScheduleKeyDeletion": "ScheduleKeyDeletion",
+    "audit list --operation ReplaceKey --operation ScheduleKeyDeletion": "ScheduleKeyDeletion",
     "audit list --operation UpdateAlias": "UpdateAlias",
     "audit verify": "intact",
     "backup list": "journal",
