@@ -53,7 +53,9 @@ def test_files_are_private_exact_and_gone_afterwards(me: Workstation) -> None:
 
 
 def test_the_program_gets_each_signal_and_its_end_is_that_of_the_command(me: Workstation) -> None:
-    with me.start(LISTEN) as command:
+    # A shell starts a background job with SIGINT and SIGQUIT ignored, and `run` keeps them so.
+    words = ["env", "--default-signal", me.program, *shlex.split(LISTEN)]
+    with subprocess.Popen(words, env=me.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as command:
         try:
             assert command.stdout and command.stdout.readline()
             me.run("run --file KEY=key -- true")
