@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::{Mutex, PoisonError};
 use std::{env, fs};
 
 use super::folder_of;
@@ -180,6 +181,9 @@ fn build_systemd_image(tests: &mut Command) -> Outcome<()> {
 
 /// Runs a script that fills `target/{name}`, and returns that folder.
 fn run_script(script: &str, name: &str, options: &[&str]) -> Outcome<PathBuf> {
+    // Suites start concurrently, and several need the same folder.
+    static RUNNING: Mutex<()> = Mutex::new(());
+    let _guard = RUNNING.lock().unwrap_or_else(PoisonError::into_inner);
     let folder = target()?.join(name);
     run_buffered(Command::new(folder_of(script)).arg(&folder).args(options))?;
     Ok(folder)
