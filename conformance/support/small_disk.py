@@ -1,6 +1,7 @@
 """A small file system in a mount namespace of its own, and a program that keeps filling it."""
 
 import contextlib
+import errno
 import os
 import pathlib
 import shlex
@@ -40,9 +41,18 @@ class SmallDisk(contextlib.ExitStack):
 
     def fill(self, left_bytes: int = 0) -> None:
         """Takes all free space but `left_bytes`."""
-        with self._filler.open("ab") as filler, contextlib.suppress(OSError):
-            disk = os.fstatvfs(filler.fileno())
-            os.posix_fallocate(filler.fileno(), filler.tell(), disk.f_bavail * disk.f_frsize - left_bytes)
+        with self._filler.open("ab") as filler:
+            while True:
+                disk = os.fstatvfs(filler.fileno())
+                if (excess := disk.f_bavail * disk.f_frsize - left_bytes) <= 0:
+                    return
+                try:
+                    os.posix_fallocate(filler.fileno(), filler.tell(), excess)
+                    return
+                except OSError as error:
+                    # If the server has taken space since the measurement, nothing was allocated.
+                    if error.errno != errno.ENOSPC:
+                        raise
 
     def free(self) -> None:
         self._filler.unlink()
