@@ -100,9 +100,11 @@ export function configureStep() {
   );
   element.addEventListener("change", ({ target }) => update(target));
   update();
+  origin.element.ariaBusy = "true";
   connectedStores().then((found) => {
     stores = found;
     if (stores.length > 0) update();
+    origin.element.ariaBusy = null;
   });
 
   const value = () => ({
