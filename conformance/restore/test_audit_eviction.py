@@ -6,7 +6,6 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 
 import pytest
 from access_api import AccessApi
@@ -86,8 +85,7 @@ class Server:
 
 
 def attempt(node: Node, *words: str) -> tuple[int, str]:
-    command = [node.program, *words, "--config", "server.toml"]
-    done = subprocess.run(command, cwd=node.folder, capture_output=True, text=True, check=False)
+    done = node.attempt(*words)
     return done.returncode, done.stderr
 
 

@@ -1,7 +1,6 @@
 """A check of the backups fails if keys or revocations may be missing, and a recovery ends with each reason."""
 
 import shutil
-import subprocess
 
 from journal_site import Site, new_key, recovery, unwritable, wait, wait_for_copy
 from moved_clock import MovedClock
@@ -23,8 +22,7 @@ def assert_noted(node: Node, doubt: str, *options: str) -> None:
 
 
 def verifies(node: Node) -> bool:
-    command = [node.program, "backup", "verify", "--config", "server.toml"]
-    return subprocess.run(command, cwd=node.folder, capture_output=True, check=False).returncode == 0
+    return node.attempt("backup", "verify").returncode == 0
 
 
 def test_a_journal_that_ends_in_the_future_fails_the_check_of_a_promotion(site: Site) -> None:

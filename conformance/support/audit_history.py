@@ -7,7 +7,6 @@ import pathlib
 import re
 import shutil
 import socketserver
-import subprocess
 import threading
 import uuid
 from collections.abc import Iterable, Iterator
@@ -87,8 +86,7 @@ def search(node: Node, **times: float) -> tuple[list[str], bool]:
 
 def verify(node: Node) -> str:
     """The output of `audit verify`, whatever its exit status."""
-    command = [node.program, "audit", "verify", "--config", "server.toml"]
-    return subprocess.run(command, cwd=node.folder, capture_output=True, text=True, check=False).stdout
+    return node.attempt("audit", "verify").stdout
 
 
 def trail_error(node: Node) -> str:

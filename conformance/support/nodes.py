@@ -108,10 +108,14 @@ class Node(Operator):
             lines += [f"{key} = {json.dumps(value)}" for key, value in values.items()]
         (self.folder / "server.toml").write_text("\n".join([*lines, self.nodes.more_configuration]))
 
-    def command(self, *words: str, status: int = 0) -> str:
-        """Runs `strongroom WORDS --config …`, and returns its standard output and error."""
+    def attempt(self, *words: str) -> subprocess.CompletedProcess[str]:
+        """Runs `strongroom WORDS --config …`, which may fail."""
         command = [self.program, *words, "--config", "server.toml"]
-        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=240, check=False)
+        return subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=240, check=False)
+
+    def command(self, *words: str, status: int = 0) -> str:
+        """Runs a command that must exit with `status`, and returns its standard output and error."""
+        done = self.attempt(*words)
         assert done.returncode == status, done.stdout + done.stderr + self.log()[-3000:]
         return done.stdout + done.stderr
 
@@ -140,9 +144,7 @@ class Node(Operator):
         """Whether a restored server can take `anchor accept`. It logs the need before it binds its socket."""
         if "the anchor is missing or invalid" not in self.log():
             return False
-        command = [self.program, "status", "--config", "server.toml"]
-        done = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=240, check=False)
-        return "cannot reach a server" not in done.stderr
+        return "cannot reach a server" not in self.attempt("status").stderr
 
     def stop(self) -> None:
         self.is_running = False
