@@ -1,22 +1,20 @@
 //! Reports the state of an upgrade, and finalizes it (docs/design/versions.md).
 
 use serde::{Deserialize, Serialize};
-use strongroom_audit::{Record, Value};
 use strongroom_core::access::guardrails::Unchanged;
-use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
 use strongroom_core::nodes::NodeStatus;
 use strongroom_core::unsealed::Core;
-use strongroom_store::{Marker, StoreVersion};
+use strongroom_store::StoreVersion;
 
 const FINALIZE: &str = "when you no longer need to roll back, run `strongroom upgrade finalize`";
-const FINALIZE_RESTORED: &str = "run `strongroom upgrade finalize`; this server was restored, so older programs already refuse it";
+const MIGRATE: &str = "the store must be migrated first: see `strongroom status`";
 
 /// The state of an upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum UpgradeState {
-    /// A node has an older program, or does not serve.
+    /// The store is not migrated, or a node has an older program or does not serve.
     Waiting,
     /// The upgrade can be finalized.
     Ready,
@@ -46,10 +44,10 @@ pub(super) async fn status(core: &Core) -> Result<UpgradeStatus, Failure> {
     let version = core.records.version()?;
     let (state, next_step) = if version == StoreVersion::NEWEST {
         (UpgradeState::Finalized, None)
+    } else if version < StoreVersion::OLDEST_SERVED {
+        (UpgradeState::Waiting, Some(MIGRATE.to_owned()))
     } else if let Some(obstacles) = obstacles(core).await {
         (UpgradeState::Waiting, Some(obstacles))
-    } else if version < Marker::Restored.version() && core.records.has_marker(Marker::Restored)? {
-        (UpgradeState::Ready, Some(FINALIZE_RESTORED.to_owned()))
     } else {
         (UpgradeState::Ready, Some(FINALIZE.to_owned()))
     };
@@ -80,32 +78,15 @@ pub(super) async fn finalize(core: &Core, wanted: u8) -> Result<UpgradeStatus, U
         UpgradeState::Finalized => Ok(before),
         UpgradeState::Waiting => refuse(before.next_step.unwrap_or_default()),
         UpgradeState::Ready => {
-            commit(core, &before).await?;
+            core.raise_version(StoreVersion::NEWEST).await?;
+            tracing::warn!(
+                from = before.store_version,
+                to = before.program_version,
+                "an operator finalized the upgrade; older programs now refuse the store"
+            );
             Ok(status(core).await?)
         }
     }
-}
-
-async fn commit(core: &Core, before: &UpgradeStatus) -> Result<(), Failure> {
-    let (from, to) = (before.store_version, before.program_version);
-    let event = Record {
-        details: Some(Value::texts([
-            ("fromVersion", from.to_string().as_str()),
-            ("toVersion", to.to_string().as_str()),
-        ])),
-        ..of_server(&core.env, "FinalizeUpgrade")?
-    };
-    let changes = core
-        .records
-        .setting_marker(Marker::Finalized(StoreVersion::NEWEST))?;
-    let changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
-    core.records.commit(changes).await?;
-    tracing::warn!(
-        from,
-        to,
-        "an operator finalized the upgrade; older programs now refuse the store"
-    );
-    Ok(())
 }
 
 /// Describes the nodes that prevent finalizing, each with its remedy.

@@ -76,6 +76,8 @@ pub(crate) enum Step {
 pub struct Opening {
     /// Whether the key process must load `hsm.seal` again.
     pub has_caught_up: bool,
+    /// Whether the store was compared with its journal, if it has one.
+    pub is_compared: bool,
     /// Where the spans of earlier processes ended.
     pub pending_end: Option<PendingEnd>,
 }
@@ -108,6 +110,7 @@ impl Backups {
             self.set_provenance(Provenance::Same);
             return Ok(Opening {
                 has_caught_up,
+                is_compared: false,
                 pending_end: store_progress::noted(&site.data, &*site.engine)?,
             });
         }
@@ -115,7 +118,9 @@ impl Backups {
             self.set_provenance(identity::examine(&site.data, machine));
         }
         // Boxed, as are the other steps of a comparison, because `resume` nests them on one stack.
-        match Box::pin(self.compare_closed_store()).await {
+        let compared = Box::pin(self.compare_closed_store()).await;
+        let is_compared = compared.is_ok();
+        match compared {
             Ok(None) => {}
             Ok(Some(Step::Hold(cause))) => self.mark_hold(cause)?,
             Ok(Some(Step::CatchUp(copy, cause))) => {
@@ -138,6 +143,7 @@ impl Backups {
         }
         Ok(Opening {
             has_caught_up,
+            is_compared,
             pending_end: store_progress::of_closed_store(&site.data, &*site.engine).await?,
         })
     }

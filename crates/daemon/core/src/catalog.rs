@@ -31,7 +31,10 @@ pub struct Definition {
     pub service: &'static Service,
     /// The operations, as written by [`table!`](crate::table).
     pub tables: &'static [&'static [Row]],
-    /// Migrates or creates records after unsealing, before any call is served.
+    /// Repairs the records of a store that is older than stored version 4, before any call is served.
+    /// It runs again after a failure or a kill (docs/design/versions.md).
+    pub migrate: fn(&Core) -> Task<'_, Result<(), Failure>>,
+    /// Creates records after unsealing, before any call is served.
     pub prepare: fn(&Arc<Core>) -> Task<'_, ()>,
     /// Registers handlers for messages from other nodes. Called only in a cluster.
     pub serve_nodes: fn(&Arc<Core>),
@@ -82,6 +85,7 @@ impl Definition {
         Self {
             service,
             tables,
+            migrate: |_| Box::pin(async { Ok(()) }),
             prepare: |_| Box::pin(async {}),
             serve_nodes: |_| {},
             jobs: &[],

@@ -1,7 +1,6 @@
 //! Reads the data that each node keeps locally: metrics and recent uses. In a cluster, these reads
 //! ask every present node. An absent node's data appears when that node returns.
 
-pub(crate) mod earlier_uses;
 mod metrics;
 mod uses;
 
@@ -10,9 +9,8 @@ use std::sync::Arc;
 use strongroom_aws::error::Exception;
 use strongroom_aws::text;
 
-pub use earlier_uses::{begin_use_recovery, credential_of};
 pub use metrics::{samples, series};
-pub use uses::{access_key_use, check_standbys, key_use, known_use};
+pub use uses::{access_key_use, check_standbys, key_use};
 
 use crate::failure::{Failure, refuse_with};
 use crate::unsealed::{Core, standbys};

@@ -61,6 +61,8 @@ pub enum Restriction {
     Uncompared,
     /// The backup target has a competing history, or the store remembers one.
     OtherHistory,
+    /// The store has a version that must be migrated first.
+    Unmigrated,
 }
 
 impl Activity {
@@ -93,7 +95,9 @@ impl Activity {
     pub const fn forbidden_by(self) -> &'static [Restriction] {
         use Restriction::*;
         match self {
-            Self::Serve => &[Sealed, Standby, Stale, Cluster, Superseded, Behind],
+            Self::Serve => &[
+                Sealed, Standby, Stale, Cluster, Superseded, Behind, Unmigrated,
+            ],
             Self::BeReady => &[
                 Sealed,
                 Anchor,
@@ -106,6 +110,7 @@ impl Activity {
                 Superseded,
                 Behind,
                 MayBeSuperseded,
+                Unmigrated,
             ],
             Self::Change => &[Sealed, Standby, ReadOnly, Superseded, Behind],
             Self::AddMaterial => &[
@@ -121,7 +126,7 @@ impl Activity {
                 Sealed, Standby, ReadOnly, Superseded, Behind, Forked, Restored, Follower,
             ],
             Self::RunSchedules => &[
-                Sealed, Standby, ReadOnly, Superseded, Behind, Forked, Restored,
+                Sealed, Standby, ReadOnly, Superseded, Behind, Forked, Restored, Unmigrated,
             ],
             Self::Destroy => &[
                 Sealed,
@@ -134,6 +139,7 @@ impl Activity {
                 Restored,
                 OtherHistory,
                 Uncompared,
+                Unmigrated,
             ],
         }
     }
@@ -161,6 +167,7 @@ impl Restriction {
             Self::JournalRequired => "journal_required",
             Self::Uncompared => "uncompared",
             Self::OtherHistory => "other_history",
+            Self::Unmigrated => "unmigrated",
         }
     }
 
@@ -176,6 +183,7 @@ impl Restriction {
             Self::Superseded => text::SUPERSEDED,
             Self::Behind | Self::Forked => text::BEHIND,
             Self::MayBeSuperseded => text::MAY_BE_SUPERSEDED,
+            Self::Unmigrated => text::UNMIGRATED,
             Self::Restored | Self::JournalRequired | Self::Uncompared | Self::OtherHistory => {
                 text::JOURNAL_UNAVAILABLE
             }

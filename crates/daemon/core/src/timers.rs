@@ -23,7 +23,6 @@ use crate::audit::server_events::encoded;
 use crate::catalog::{Job, RunJob, Schedule, Work};
 use crate::dependents;
 use crate::failure::{Cause, Failure, skip_damage};
-use crate::gathering::earlier_uses;
 use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
@@ -56,7 +55,6 @@ const DUE_KEYS_JOB: &str = "a key with a due timer";
 /// Starts the long-running jobs and those of [`Schedule::Start`]: the held ones when the hold ends,
 /// and the others now.
 pub async fn start_jobs(core: &Arc<Core>) {
-    earlier_uses::start(core).await;
     for job in core.catalog.jobs() {
         let core = Arc::downgrade(core);
         match (job.work, job.activity) {

@@ -45,6 +45,7 @@ pub mod provider_keys;
 pub mod removed_providers;
 mod rotation_functions;
 pub mod standbys;
+mod version;
 mod watcher;
 mod webhooks;
 mod xks_endpoints;

@@ -45,6 +45,7 @@ conditions! {
     TamperSensorUnreadable "tamper_sensor_unreadable" Warning "A tamper sensor cannot be read.";
     SlotNotDestroyable "slot_not_destroyable" Warning "A tamper alarm would not destroy an unattended slot.";
     AnchorMismatch "anchor_mismatch" Critical "The store does not match its rollback anchor.";
+    MigrationPending "migration_pending" Critical "The store of an earlier version is not migrated, so calls are refused.";
     StoreDamaged "store_damaged" Critical "The store is damaged.";
     RecordDamaged "record_damaged" Critical "A stored record cannot be read.";
     KeyProcessDown "key_process_down" Critical "The key process does not serve.";

@@ -82,8 +82,8 @@ impl World {
             audit,
             Arc::default(),
         );
-        let indexed = core.records.index_grantees().await;
-        indexed.map_err(|failure| format!("{failure:?}"))?;
+        let initialized = core.records.initialize_version().await;
+        initialized.map_err(|failure| format!("{failure:?}"))?;
         Ok(Self(core))
     }
 

@@ -10,6 +10,7 @@ pub mod health;
 mod hsms;
 pub mod kmip_gateways;
 mod local_store;
+mod migration;
 pub mod node;
 pub mod notices;
 pub mod notifications;
@@ -638,7 +639,7 @@ impl Server {
         let store = self.sealed_store().await?;
         let next = core.begin_again(store).await;
         let next = Arc::new(next.map_err(StartError::Records)?);
-        let prepared = self.prepare(&next).await;
+        let prepared = self.prepare(&next, true).await;
         self.publish(next).await;
         prepared
     }
@@ -839,6 +840,8 @@ impl Server {
         core.records.set_pending_end(opening.pending_end);
         self.backups.restrict_opened(&core);
         self.open_local_records(&core).await?;
+        let recovered = migration::last_uses::recover(&core, self.folder.path()).await;
+        recovered.map_err(StartError::Records)?;
         match &nodes {
             Some(nodes) => self.start_node(&core, nodes),
             None => {
@@ -847,7 +850,7 @@ impl Server {
                 }
                 // Services create keys while they prepare, for which the journal's writer must run.
                 *self.previous() = Arc::downgrade(&core);
-                self.prepare(&core).await?;
+                self.prepare(&core, opening.is_compared).await?;
             }
         }
         self.publish(core).await;
@@ -869,9 +872,9 @@ impl Server {
         ))
     }
 
-    /// Upgrades records of earlier versions, and creates the missing resources of a development
-    /// server's seed.
-    async fn prepare(&self, core: &Arc<Core>) -> Result<(), StartError> {
+    /// Creates the records that the services and a development server's seed need. If the store was
+    /// just compared with its journal, it is migrated first.
+    async fn prepare(&self, core: &Arc<Core>, is_compared: bool) -> Result<(), StartError> {
         if let Err(failure) = core.records.initialize_version().await {
             tracing::warn!(%failure, "cannot initialize the stored version; see `strongroom status`");
         }
@@ -879,13 +882,8 @@ impl Server {
         if let Err(failure) = core.store_hold(server_events::put_hold).await {
             tracing::warn!(%failure, "cannot record the restore hold; retrying");
         }
-        let indexed = core.records.index_grantees().await;
-        health::record_grant_index(core, indexed.as_ref().err());
-        if let Err(failure) = indexed {
-            tracing::error!(
-                %failure,
-                "cannot index grants; grants created by earlier versions have no effect until the next start"
-            );
+        if is_compared {
+            Box::pin(self.migrate(core)).await;
         }
         for definition in CATALOG.definitions() {
             (definition.prepare)(core).await;
@@ -936,6 +934,7 @@ impl Server {
 
     async fn start_jobs(&self, core: &Arc<Core>, log: PathBuf) {
         strongroom_workers::spawn(timers::run(Arc::downgrade(core)));
+        strongroom_workers::spawn(migration::run(self.itself.clone(), Arc::downgrade(core)));
         let audit_keys = timers::look_after_audit_keys(Arc::downgrade(core), log.clone());
         strongroom_workers::spawn(audit_keys);
         if let Some(delivery) = &self.delivery {

@@ -38,6 +38,9 @@ impl StoreVersion {
     /// The newest version that this program supports.
     pub const NEWEST: Self = Self::V5;
 
+    /// The oldest version with which a server answers calls. It migrates an older store to this one.
+    pub const OLDEST_SERVED: Self = Self::V4;
+
     /// Returns the version with this number, if this program supports it.
     pub fn from_number(number: impl TryInto<u8>) -> Option<Self> {
         match number.try_into().ok()? {

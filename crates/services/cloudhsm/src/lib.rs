@@ -58,20 +58,7 @@ const RESOURCE: &str = "the cluster or backup";
 
 /// The operations and background work of CloudHSM.
 pub static DEFINITION: Definition = Definition {
-    prepare: |core| {
-        Box::pin(async {
-            if let Err(failure) = sharing::migrate(core).await {
-                tracing::error!(%failure, "cannot migrate HSM backup policies; policies created by earlier versions have no effect until the next start");
-                let finding = Condition::JobFailing.found(
-                    format!("HSM backup policies of earlier versions have no effect: {failure}"),
-                    "fix that cause, and restart the server",
-                );
-                // The next leader migrates them.
-                let finding = (!failure.is_not_leader()).then_some(finding);
-                core.health.post("HSM backup policies", finding);
-            }
-        })
-    },
+    migrate: |core| Box::pin(sharing::migrate(core)),
     jobs: &[
         Job::new("closing idle HSM sessions", Schedule::Minute, |core| {
             Box::pin(async {

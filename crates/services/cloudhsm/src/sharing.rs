@@ -66,7 +66,7 @@ pub(super) fn document(core: &Core, backup: &HsmBackupRecord) -> Result<Option<S
     }))
 }
 
-/// Binds the policies that earlier versions stored with ARNs. Runs before the first request.
+/// Binds the policies that earlier versions stored with ARNs.
 pub(crate) async fn migrate(core: &Core) -> Result<(), Failure> {
     for Stored {
         version,

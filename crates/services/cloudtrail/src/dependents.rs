@@ -5,7 +5,7 @@ use serde_json::json;
 use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::dependents::moving::{Move, Progress, Remedy};
-use strongroom_core::dependents::used_keys::UsedKeyRecord;
+use strongroom_core::dependents::used_keys::{self, UsedKeyRecord};
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::request::direct::{Request, require_unchanged};
@@ -36,17 +36,12 @@ pub(crate) const TRAILS: Kind = Kind {
 };
 
 /// Remembers the present keys, under which an earlier version may have delivered files.
-pub(crate) fn remember_present_keys(core: &Core) -> Result<(), Failure> {
-    for stored in core
-        .records
-        .all_readable::<TrailRecord>(Table::Trails)?
-        .records
-    {
-        if let Some(key_arn) = &stored.record.kms_key {
-            used_key(&stored.record, key_arn).enqueue(core);
-        }
-    }
-    Ok(())
+pub(crate) async fn remember_present_keys(core: &Core) -> Result<(), Failure> {
+    let trails = core.records.all_readable::<TrailRecord>(Table::Trails)?;
+    let trails = trails.records.iter().map(|stored| &stored.record);
+    let uses = trails.filter_map(|trail| Some(used_key(trail, trail.kms_key.as_ref()?)));
+    let uses = Vec::from_iter(uses);
+    used_keys::store_all(core, &uses).await
 }
 
 pub(crate) fn used_key(trail: &TrailRecord, key_arn: &str) -> UsedKeyRecord {

@@ -51,6 +51,7 @@ pub(crate) mod trails;
 
 /// The operations of CloudTrail.
 pub static DEFINITION: Definition = Definition {
+    migrate: |core| Box::pin(dependents::remember_present_keys(core)),
     serve_nodes: |core| {
         gathering::register(core);
         copies::register(core);
@@ -59,10 +60,6 @@ pub static DEFINITION: Definition = Definition {
         Job::new("the search for recent changes", Schedule::Start, |core| {
             recent_changes::register(core);
             Box::pin(async { Ok(()) })
-        })
-        .even_on_hold(),
-        Job::new("the present keys of trails", Schedule::Start, |core| {
-            Box::pin(async { dependents::remember_present_keys(core) })
         })
         .even_on_hold(),
         Job::routine::<delivery::standby_events::Notifier>("the events of standbys"),

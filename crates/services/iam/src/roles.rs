@@ -16,7 +16,7 @@ use strongroom_core::access::authorize::{Authorized, Entity, Keys, Operation, Ta
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
-use strongroom_core::gathering::{check_standbys, known_use};
+use strongroom_core::gathering::check_standbys;
 use strongroom_core::identity::service_linked_roles::{NAME_PREFIX, PATH_PREFIX, service_of};
 use strongroom_core::identity::{bind_or_name, role_arn, show};
 use strongroom_core::storage::records::{PoliciesRecord, PolicyReference, RoleRecord};
@@ -127,8 +127,8 @@ fn shown_new(call: &Call<'_>, record: &RoleRecord) -> Result<Role, Failure> {
 
 /// Returns the last use of a role. Other nodes are not asked: they store a first use at once, and
 /// reading a role must not depend on them.
-pub(super) async fn last_used(call: &Call<'_>, role: &RoleRecord) -> Result<RoleLastUsed, Failure> {
-    let used = known_use(call.core, &role.entity.id, Some(role.entity.created)).await?;
+pub(super) fn last_used(call: &Call<'_>, role: &RoleRecord) -> Result<RoleLastUsed, Failure> {
+    let used = call.core.signers.uses.last(call.core, &role.entity.id)?;
     let time = used.as_ref().map(|used| used.time);
     check_standbys(call.core, time, QueryException::ServiceFailure)?;
     Ok(RoleLastUsed {
@@ -272,7 +272,7 @@ impl Operation for GetRole {
         let call = request.call();
         let role = RoleRecord::get(call, request.input().role_name.as_str())?;
         // Most callers want the role itself. An absent last use, unlike an empty one, means unknown.
-        let used = last_used(call, &role.record).await.ok();
+        let used = last_used(call, &role.record).ok();
         Ok(GetRoleResponse {
             role: shown(call, &role.record, used)?,
         })
@@ -361,7 +361,7 @@ impl Operation for UpdateRoleDescription {
         };
         let record = change(request, input.role_name.as_str(), update).await?;
         // The change is committed, so an unknown last use must not fail the call.
-        let used = last_used(call, &record).await.ok();
+        let used = last_used(call, &record).ok();
         Ok(UpdateRoleDescriptionResponse {
             role: Some(shown(call, &record, used)?),
         })

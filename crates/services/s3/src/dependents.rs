@@ -76,16 +76,18 @@ pub(crate) async fn remember_default_keys(core: &Core) -> Result<(), Failure> {
             .list_readable(Table::Buckets, &[], after, limit)?
             .without_versions())
     };
+    let mut uses = Vec::new();
     let remember = |bucket: BucketRecord| {
         // A damaged record has its own condition.
         if let Ok(Some(key)) = default_key(core, &bucket)
             && !matches!(core.records.key_usage(&key.name), Ok(None))
         {
-            used_key(&bucket, key.arn.clone()).enqueue(core);
+            uses.push(used_key(&bucket, key.arn.clone()));
         }
         ControlFlow::Continue(())
     };
-    scan::each(None, read, remember).await.map(drop)
+    scan::each(None, read, remember).await?;
+    used_keys::store_all(core, &uses).await
 }
 
 /// Has all buckets of its account and Region counted for a key that returns from a backup. After a

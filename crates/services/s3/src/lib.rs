@@ -41,6 +41,7 @@ mod unsupported_settings;
 
 /// The operations and background work of S3.
 pub static DEFINITION: Definition = Definition {
+    migrate: |core| Box::pin(dependents::remember_default_keys(core)),
     prepare: |core| {
         Box::pin(async {
             if let Err(failure) = owned_keys::prepare(core).await {
@@ -50,10 +51,6 @@ pub static DEFINITION: Definition = Definition {
     },
     serve_nodes: messages::serve_nodes,
     jobs: &[
-        Job::new("the default keys of buckets", Schedule::Start, |core| {
-            Box::pin(dependents::remember_default_keys(core))
-        })
-        .even_on_hold(),
         Job::new("overdue data events", Schedule::Minute, |core| {
             Box::pin(events::write_overdue(core))
         })

@@ -66,6 +66,7 @@ const SECRET: &str = "the secret, of any account";
 
 /// The operations and background work of Secrets Manager.
 pub static DEFINITION: Definition = Definition {
+    migrate: |core| Box::pin(timers::note_nearly_full(core)),
     jobs: &[
         Job::new("secret timers", Schedule::Tick, |core| {
             Box::pin(timers::tick(core))

@@ -1,6 +1,7 @@
 //! What happens to secrets without a call: deletion at the end of the recovery window, rotation,
 //! delayed replication, and the storing of access dates. Decisions come from the records.
 
+use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex};
 
 use super::change::{lock_for_timer, save_for_timer};
@@ -16,6 +17,7 @@ use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::repository::Changes;
+use strongroom_core::storage::scan;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
@@ -66,8 +68,28 @@ async fn rebuild_timers(core: &Core) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads the next few secrets, and repairs what an older program has left: a nearly full secret
-/// without a timer, and a deletion that nobody asked for.
+/// Gives a timer to each nearly full secret, which programs before stored version 4 did not.
+pub(crate) async fn note_nearly_full(core: &Core) -> Result<(), Failure> {
+    let read = |after: Option<&Cursor>, limit| {
+        let page = core
+            .records
+            .list_readable(Table::Secrets, &[], after, limit);
+        Ok(page?.without_versions())
+    };
+    let mut names = Vec::new();
+    scan::each(None, read, |record: SecretRecord| {
+        names.extend(retention::writes_left(&record).map(|_| record.full_name()));
+        ControlFlow::Continue(())
+    })
+    .await?;
+    for name in names {
+        let _guard = lock_for_timer(core, &name).await;
+        skip_damage(queries::rebuild_timer(&core.records, &name).await)?;
+    }
+    Ok(())
+}
+
+/// Reads the next few secrets, and cancels the deletions that version 0.7.0 has scheduled unasked.
 async fn review_stored(core: &Core) -> Result<(), Failure> {
     let progress = core.extensions.get::<Mutex<Search>>();
     let Search { after, is_done } = locked(&progress).clone();
@@ -82,11 +104,6 @@ async fn review_stored(core: &Core) -> Result<(), Failure> {
         .list_readable::<SecretRecord>(Table::Secrets, &[], after.as_ref(), SEARCHED_SECRETS_MAX)?
         .without_versions();
     for record in &page.records {
-        if retention::writes_left(record).is_some() {
-            let name = record.full_name();
-            let _guard = lock_for_timer(core, &name).await;
-            skip_damage(queries::rebuild_timer(&core.records, &name).await)?;
-        }
         if deleted_versions::needs_rescue(record) {
             let name = record.full_name();
             let _guard = lock_for_timer(core, &name).await;

@@ -102,11 +102,7 @@ impl Backups {
             let (journal, core) = (self.journal.as_ref()?, self.core()?);
             let is_writer =
                 core.records.writes_journal() || (core.records.journals_hold() && last.is_some());
-            let uncopied = core
-                .records
-                .uncopied()
-                .ok()
-                .filter(|_| core.records.is_finalized());
+            let uncopied = core.records.uncopied().ok();
             // The writer may not have noticed the last commit yet, and only 0 means that all is copied.
             let least = Duration::from_millis((last.is_none() || journal.lacks_changes()).into());
             (
@@ -162,12 +158,6 @@ impl Backups {
             return None;
         }
         let journal = self.journal.as_ref()?;
-        if core.is_current() && !core.records.is_finalized() {
-            return Some(Condition::JournalFailing.found(
-                "the journal needs a finalized upgrade, so new key material is refused",
-                "run `strongroom upgrade finalize`",
-            ));
-        }
         if core.records.is(Restriction::Restored) && !core.records.journals_hold() {
             let other_writer = "another server, or a later state of this one, has written the \
                                 journal, so nothing is copied";

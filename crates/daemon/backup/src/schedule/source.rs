@@ -17,7 +17,7 @@ use crate::making::{Backup, LogChoice, NotMade};
 /// The name that a spool file has in the data folder until it is open.
 const SPOOL_FILE: &str = "backup.spool";
 
-/// What a scheduled backup is made of.
+/// The source of a backup that a server makes by itself.
 pub struct Source {
     pub(super) data: PathBuf,
     pub(super) kind: Kind,
@@ -27,8 +27,18 @@ pub struct Source {
 }
 
 impl Source {
-    /// Writes the backup to `out`.
-    pub(super) fn write(&self, out: &mut File) -> Result<(), NotMade> {
+    /// Describes a backup of the data folder `data` that belongs to no journal.
+    pub fn unlinked(data: PathBuf, kind: Kind, made: UnixMillis) -> Self {
+        Self {
+            data,
+            kind,
+            made,
+            journal: None,
+        }
+    }
+
+    /// Writes the backup to `out`, without the audit log.
+    pub fn write(&self, out: &mut File) -> Result<(), NotMade> {
         let disk = Disk::of(&self.data).map_err(|error| self.unusable(error))?;
         let is_on_data_disk = disk.holds(out).map_err(NotMade::Write)?;
         let journal = self

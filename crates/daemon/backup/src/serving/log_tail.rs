@@ -9,10 +9,10 @@ use std::time::Duration;
 use strongroom_audit::{Outcome, Record};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation;
 use strongroom_core::audit::log::{content, segments};
-use strongroom_core::gathering::credential_of;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::secrets::CURRENT;
 use strongroom_core::unsealed::Core;
+use strongroom_core::usage::credentials::credential_of;
 use strongroom_core::usage::last_use::Use;
 use strongroom_core::usage::secret_reads::{SecretReads, day_of};
 

@@ -102,7 +102,6 @@ impl Backups {
                 && core.nodes().is_some()
                 && core.is_current()
                 && core.may(Activity::RunSchedules)
-                && core.records.is_finalized()
         })?;
         let archive = self.own_archive(core.records.journal_keys()).ok()?;
         let turn = Arc::clone(&core.extensions.get::<Turn>().0);

@@ -6,7 +6,6 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::error::{Exception, KmsException, QueryException};
 use strongroom_aws::text;
 
-use super::earlier_uses;
 use crate::failure::{Failure, refuse_with};
 use crate::nodes::Message;
 use crate::storage::key::KeyName;
@@ -40,7 +39,7 @@ pub(super) fn register(core: &Arc<Core>) {
         ))
     });
     core.handle(|core, AccessKey(id)| async move {
-        Some(Vec::from_iter(known_use(&core, &id, None).await.ok()?))
+        Some(Vec::from_iter(core.signers.uses.last(&core, &id).ok()?))
     });
 }
 
@@ -79,7 +78,7 @@ pub async fn access_key_use(
             .map_err(|_| super::silent_node(QueryException::ServiceFailure))?,
         None => Vec::new(),
     };
-    let own = known_use(core, id, None).await?;
+    let own = core.signers.uses.last(core, id)?;
     let last = others
         .into_iter()
         .flatten()
@@ -91,17 +90,6 @@ pub async fn access_key_use(
         QueryException::ServiceFailure,
     )?;
     Ok(last)
-}
-
-/// Returns the last use of the access key or role `id` that this node knows.
-pub async fn known_use(
-    core: &Core,
-    id: &str,
-    created: Option<Millis>,
-) -> Result<Option<CredentialUsageRecord>, Failure> {
-    let known = core.signers.uses.last(core, id)?.map(|used| used.time);
-    earlier_uses::wait(core, known.or(created)).await?;
-    core.signers.uses.last(core, id)
 }
 
 /// Fails with `exception` if an unreachable standby may have a use that is later than `known`.

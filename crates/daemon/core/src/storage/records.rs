@@ -39,10 +39,7 @@ pub use buckets::{
     OwnershipRecord, PublicAccessRecord, VersioningRecord,
 };
 pub use denials::{ConditionRecord, DenialRecord};
-pub use grants::{
-    GrantCountRecord, GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms,
-    GranteeIndexRecord,
-};
+pub use grants::{GrantCountRecord, GrantId, GrantOperation, GrantParty, GrantRecord, GrantTerms};
 pub(crate) use grants::{GrantReference, NamedGrantRecord};
 pub(crate) use histogram::Histogram;
 pub(crate) use identities::EntityReference;
@@ -695,7 +692,6 @@ records!(
     GrantReference,
     NamedGrantRecord,
     GrantCountRecord,
-    GranteeIndexRecord,
     KeyUsageRecord,
     SamplesRecord,
     SeriesRecord,

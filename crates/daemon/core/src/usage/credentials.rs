@@ -5,6 +5,7 @@
 use std::mem::take;
 
 use minicbor::{Decode, Encode};
+use strongroom_audit::{IdentityKind, Record};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_store::{Expect, Name, Table};
@@ -108,4 +109,14 @@ pub fn remove(state: &State, id: &str, changes: Changes) -> Result<Changes, Fail
 
 fn store_name(id: &str) -> Name {
     Name::new(Table::CredentialUsage, &[id.as_bytes()])
+}
+
+/// Returns the ID of the role or long-term access key that made the call.
+pub fn credential_of(record: &Record) -> Option<&str> {
+    let identity = &record.identity;
+    if identity.kind == IdentityKind::AssumedRole {
+        return identity.principal_id.split(':').next();
+    }
+    let is_long_term = identity.session.is_none() && !identity.access_key_id.is_empty();
+    is_long_term.then_some(identity.access_key_id.as_str())
 }

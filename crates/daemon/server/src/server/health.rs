@@ -174,19 +174,6 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
     })
 }
 
-/// Reports that the grants of earlier versions could not be indexed, or withdraws that report.
-pub(super) fn record_grant_index(core: &Core, failure: Option<&Failure>) {
-    // The next leader builds the index.
-    let failure = failure.filter(|failure| !failure.is_not_leader());
-    let finding = failure.map(|failure| {
-        Condition::JobFailing.found(
-            format!("grants of earlier versions cannot be indexed, and have no effect: {failure}"),
-            "fix that cause, and restart the server",
-        )
-    });
-    core.health.post("grant index", finding);
-}
-
 /// Returns the conditions of the store and of domain time.
 fn of_records(core: &Core) -> Vec<Finding> {
     let (mut findings, store) = (Vec::new(), core.records.health());

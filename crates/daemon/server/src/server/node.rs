@@ -213,7 +213,7 @@ impl Server {
     /// Prepares the records when this node becomes the leader, as a single server does at
     /// unsealing.
     async fn prepare_as_leader(&self, core: &Arc<Core>) {
-        if let Err(error) = self.prepare(core).await {
+        if let Err(error) = self.prepare(core, false).await {
             tracing::error!(%error, "the records could not be prepared");
         }
         self.follow_audit_keys(core).await;

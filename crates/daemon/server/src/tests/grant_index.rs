@@ -1,11 +1,10 @@
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{
-    GrantCountRecord, GrantOperation, GrantParty, GrantRecord, GrantTerms, GranteeIndexRecord,
-    Millis,
+    GrantCountRecord, GrantOperation, GrantParty, GrantRecord, GrantTerms, Millis,
 };
 use strongroom_core::storage::repository::Changes;
-use strongroom_core::storage::repository::grants::{INDEXED_AT_ONCE, grant_store_name, index_mark};
+use strongroom_core::storage::repository::grants::{INDEXED_AT_ONCE, grant_store_name};
 use strongroom_store::Expect;
 
 use crate::workbench::Bench;
@@ -49,15 +48,13 @@ async fn put_old_grants(bench: &Bench, key: &KeyName, grants: usize) {
     let count = GrantCountRecord {
         grants: u32::try_from(grants).unwrap(),
     };
-    let changes = Changes::default()
-        .put_grant_count(key, Expect::Absent, count)
-        .delete(index_mark(), 1);
+    let changes = Changes::default().put_grant_count(key, Expect::Absent, count);
     records.commit(changes).await.unwrap();
 }
 
 #[tokio::test]
-async fn grants_older_than_the_index_count_after_the_next_start() {
-    let mut bench = Bench::new().await;
+async fn grants_older_than_the_index_count_after_the_migration() {
+    let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let arn = made["KeyMetadata"]["Arn"].clone();
     let key = KeyName {
@@ -75,7 +72,7 @@ async fn grants_older_than_the_index_count_after_the_next_start() {
     let refused = bench.call_as(AWAY, "DescribeKey", &describe).await;
     assert_eq!(refused, Err("AccessDeniedException"));
 
-    // As when the start before broke off, some are in the index already; and one that is not yet can be ended.
+    // An interrupted migration has indexed some. One that is not indexed can still be revoked.
     let records = &bench.core.records;
     let grant = old_grant(&key, 0, ROOT);
     let changes = Changes::default().put_grantee(&grant);
@@ -85,10 +82,8 @@ async fn grants_older_than_the_index_count_after_the_next_start() {
     bench.call("RevokeGrant", &named).await.unwrap();
 
     for _ in 0..2 {
-        bench.restart().await;
+        records.index_grantees().await.unwrap();
         bench.call_as(AWAY, "DescribeKey", &describe).await.unwrap();
-        let mark = bench.core.records.read::<GranteeIndexRecord>(&index_mark());
-        assert_eq!(mark.unwrap().unwrap().version, 1);
     }
     let mut listed = Vec::new();
     let mut input = json!({"KeyId": arn, "GranteePrincipal": ROOT, "Limit": 100});

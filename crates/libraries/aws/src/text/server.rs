@@ -203,6 +203,10 @@ pub const SILENT_STANDBY: &str = "A standby has not reported its uses of keys an
     last use is unknown. An operator can check with `strongroom status`.";
 
 /// OWN, ServiceUnavailableException.
+pub const UNMIGRATED: &str =
+    "This server is migrating its data after an upgrade. Try again later, or contact the operator.";
+
+/// OWN, ServiceUnavailableException.
 pub const BEHIND: &str =
     "This server lacks changes that its backup journal has. Contact the operator.";
 

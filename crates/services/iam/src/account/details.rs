@@ -132,7 +132,7 @@ async fn of_role(
         attached_managed_policies: Some(attached(call, &role.policies)?),
         permissions_boundary: shown_boundary(call, role.policies.boundary.as_ref())?,
         tags: tags::shown(&role.tags),
-        role_last_used: Some(last_used(call, role).await?),
+        role_last_used: Some(last_used(call, role)?),
     })
 }
 

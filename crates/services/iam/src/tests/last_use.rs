@@ -1,7 +1,6 @@
 use std::time::Duration;
 
 use strongroom_aws::sigv4::Credentials;
-use strongroom_core::gathering::begin_use_recovery;
 use strongroom_core::storage::records::{Millis, Record};
 use strongroom_core::timers;
 use strongroom_core::usage::credentials::CredentialUsageRecord;
@@ -102,43 +101,6 @@ async fn a_role_is_used_when_it_is_assumed_and_when_its_session_signs() {
         version_after(&bench, Duration::ZERO, created.one("RoleId")).await,
         None
     );
-}
-
-#[tokio::test]
-async fn only_a_use_that_the_recovery_can_still_change_waits_for_it() {
-    let bench = Bench::new().await;
-    let trust = ("AssumeRolePolicyDocument", TRUST);
-    done(
-        &bench,
-        &[("CreateUser", &[DAVE]), ("CreateRole", &[ROLE, trust])],
-    )
-    .await;
-    let key = new_key(&bench, "dave").await;
-    let id = ("AccessKeyId", key.0.as_str());
-    signer(&bench, &key).await.unwrap();
-
-    let recovery = begin_use_recovery(&bench.core).await;
-    for (operation, input) in [
-        ("GetRole", &[ROLE][..]),
-        ("GetAccountAuthorizationDetails", &[]),
-        ("GetAccessKeyLastUsed", &[id]),
-    ] {
-        let answer =
-            tokio::time::timeout(Duration::from_millis(100), root(&bench, operation, input)).await;
-        assert!(!matches!(answer, Ok(Ok(_))), "{operation}");
-    }
-
-    bench.clock.run(Duration::from_secs(1));
-    signer(&bench, &key).await.unwrap();
-    done(&bench, &[("GetAccessKeyLastUsed", &[id])]).await;
-    let new = ("RoleName", "new");
-    done(
-        &bench,
-        &[("CreateRole", &[new, trust]), ("GetRole", &[new])],
-    )
-    .await;
-    drop(recovery);
-    done(&bench, &[("GetRole", &[ROLE])]).await;
 }
 
 #[test]

@@ -209,8 +209,7 @@ async fn a_secret_that_an_older_program_has_filled_is_reported_without_a_write()
     let bench = Bench::new().await;
     let records = &bench.core.records;
     let mut full = Vec::new();
-    // More secrets than one round reads.
-    for index in 0..70 {
+    for index in 0..3 {
         let name = format!("s{index}");
         let input = json!({"Name": name, "SecretString": "a", "Tags": [{"Key": KEEP}]});
         bench.secrets("CreateSecret", input).await.unwrap();
@@ -233,9 +232,7 @@ async fn a_secret_that_an_older_program_has_filled_is_reported_without_a_write()
         records.commit(changes).await.unwrap();
         full.push(record.full_name());
     }
-    for _ in 0..2 {
-        crate::timers::tick(&bench.core).await.unwrap();
-    }
+    (crate::DEFINITION.migrate)(&bench.core).await.unwrap();
     for name in full {
         let timer = records.secret_timer(&name).unwrap().unwrap();
         assert_eq!(timer.record.writes_left, Some(200));

@@ -38,6 +38,11 @@ pub(in crate::socket) async fn unseal(
         }
         None => {}
     }
+    server.wait_for_migration().await.map_err(|finding| {
+        Refusal::Refused(format!(
+            "the server is unsealed but not serving, and will keep trying: {finding}"
+        ))
+    })?;
     Ok(progress)
 }
 

@@ -196,7 +196,3 @@ pub struct GrantCountRecord {
     #[n(0)]
     pub grants: u32,
 }
-
-/// A marker that the index by grantee is complete, including grants that predate the index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct GranteeIndexRecord {}

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{
     AliasRecord, AuditKeyRecord, AuditKeyUse, DimensionRecord, GrantCountRecord, GrantOperation,
-    GrantParty, GrantRecord, GrantTerms, GranteeIndexRecord, KeyOrigin, KeyRecord, KeySpec,
-    KeyState, KeyUsage, KeyUsageRecord, MaterialRecord, MaterialRole, MetricDimension, MetricKind,
-    Millis, MultiRegionRecord, NamedGrantRecord, PolicyKind, Record, RegionName, RotationKind,
+    GrantParty, GrantRecord, GrantTerms, KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage,
+    KeyUsageRecord, MaterialRecord, MaterialRole, MetricDimension, MetricKind, Millis,
+    MultiRegionRecord, NamedGrantRecord, PolicyKind, Record, RegionName, RotationKind,
     RotationMark, RotationRecord, Sample, SampleRecord, SamplesRecord, SeriesRecord, TagRecord,
     TimerKind, TimerRecord,
 };
@@ -264,7 +264,6 @@ fn grant_record_bytes_do_not_change() {
         "018158200707070707070707070707070707070707070707070707070707070707070707",
     );
     check_golden(&GrantCountRecord { grants: 50_000 }, "018119c350");
-    check_golden(&GranteeIndexRecord {}, "0180");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::failure::{Cause, Failure, refuse_with, skip_damage};
 use crate::storage::key::KeyName;
 use crate::storage::records::{
     GrantCountRecord, GrantId, GrantParty, GrantRecord, GrantReference, GrantTerms,
-    GranteeIndexRecord, NamedGrantRecord, Record, Stored,
+    NamedGrantRecord, Record, Stored,
 };
 use crate::threads::aside;
 
@@ -344,16 +344,9 @@ impl Repository {
         Ok(changes)
     }
 
-    /// Adds the grants that predate the index by grantee to that index, before any request is
-    /// served. An interrupted run is completed by the next one. Once the index is complete, this
-    /// costs one look-up.
+    /// Adds the readable grants that predate the index by grantee to that index.
     pub async fn index_grantees(&self) -> Result<(), Failure> {
-        let mark = skip_damage(self.read::<GranteeIndexRecord>(&index_mark()))?;
-        if let Some(Some(_)) = mark {
-            return Ok(());
-        }
-        // After any damage the index is not marked as complete, so the next start continues it.
-        let (mut after, mut is_complete) = (None, mark.is_some());
+        let mut after = None;
         loop {
             let page = self.list_readable::<GrantRecord>(
                 Table::Grants,
@@ -361,7 +354,6 @@ impl Repository {
                 after.as_ref(),
                 INDEXED_AT_ONCE,
             )?;
-            is_complete &= page.skipped == 0;
             let mut changes = Changes::default();
             for grant in page.records.iter().map(|stored| &stored.record) {
                 let name = grantee_store_name(grant);
@@ -370,9 +362,6 @@ impl Repository {
                 }
             }
             after = page.next;
-            if after.is_none() && is_complete {
-                changes = changes.put(index_mark(), Expect::Absent, &GranteeIndexRecord {});
-            }
             self.commit(changes).await?;
             if after.is_none() {
                 return Ok(());
@@ -447,11 +436,6 @@ fn grantee_store_name(grant: &GrantRecord) -> Name {
         Table::GranteeGrants,
         &[account, region, key, grantee, &grant.id],
     )
-}
-
-/// Returns the name of the marker record that the index by grantee is complete.
-pub fn index_mark() -> Name {
-    Name::new(Table::GranteeGrants, &[])
 }
 
 fn named_grant_store_name(key: &KeyName, terms: &GrantTerms) -> Option<Name> {

@@ -4,9 +4,7 @@
 use std::sync::Arc;
 
 use strongroom_base::Clock;
-use strongroom_store::{
-    Commit, Cursor, Expect, SCAN_ENTRIES_MAX, SealedStore, StoreError, StoreVersion, Table,
-};
+use strongroom_store::{Commit, Cursor, Expect, SCAN_ENTRIES_MAX, SealedStore, StoreError, Table};
 
 use super::{Changes, Repository};
 use crate::failure::Failure;
@@ -105,24 +103,16 @@ impl Repository {
         Err(Restriction::JournalRequired.into())
     }
 
-    /// Returns whether the stored version allows a journal.
-    pub fn is_finalized(&self) -> bool {
-        !self
-            .version()
-            .is_ok_and(|version| version < StoreVersion::V2)
-    }
-
     /// Returns whether this server is the one to write the journal, if it has one. A server that is
     /// being sealed still copies its last changes.
     pub fn writes_journal(&self) -> bool {
         let mut restrictions = Activity::Lead.forbidden_by().iter();
-        let is_restricted = restrictions.any(|restriction| match restriction {
+        !restrictions.any(|restriction| match restriction {
             Restriction::Sealed => false,
             // The writer must still store the promotion that the server has seen.
             Restriction::Superseded => self.has_stored_promotion(),
             other => self.is(*other),
-        });
-        !is_restricted && self.is_finalized()
+        })
     }
 
     /// Returns whether this is a single server that has caught up with its journal without an
@@ -134,7 +124,6 @@ impl Repository {
             && self.nodes().is_none()
             && !self.is(Restriction::ReadOnly)
             && !self.is(Restriction::Superseded)
-            && self.is_finalized()
     }
 
     /// Returns whether this server's commits are copied to the journal.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use strongroom_base::Clock;
+use strongroom_store::StoreVersion;
 
 use super::{Changes, Repository};
 use crate::failure::{Failure, skip_damage};
@@ -46,6 +47,8 @@ pub(crate) struct Gate {
     suspects_promotion: AtomicBool,
     /// Whether the data folder was moved or copied, and the store has not recorded that.
     is_moved: AtomicBool,
+    /// Caches that the store needs no migration, which saves calls from reading its version.
+    is_migrated: AtomicBool,
     /// Present on a server that has a backup target, but no journal.
     target_check: Mutex<Option<TargetCheck>>,
 }
@@ -111,6 +114,9 @@ impl Repository {
             Restriction::Restored => self.hold().is_some(),
             Restriction::JournalRequired => self.lacks_required_journal(),
             Restriction::Uncompared => self.is_uncompared(),
+            Restriction::Unmigrated => {
+                !self.gate.is_migrated.load(Ordering::Relaxed) && self.needs_migration()
+            }
             Restriction::OtherHistory => {
                 let confirmation = self
                     .journal
@@ -166,6 +172,13 @@ impl Repository {
     pub fn awaits_target_check(&self) -> bool {
         let check = *locked(&self.gate.target_check);
         check.is_some_and(|check| check.term != self.leading_term())
+    }
+
+    /// Returns whether the server has a journal, and has not compared the store with it since it began
+    /// to lead or lost its target.
+    pub fn awaits_comparison(&self) -> bool {
+        let journal = self.journal.get();
+        journal.is_some_and(|journal| journal.confirmation().is_none())
     }
 
     /// Returns why the server is on hold, if it is and that is known.
@@ -300,6 +313,19 @@ impl Repository {
             None => is_unconfirmed.unwrap_or(false) || self.awaits_target_check(),
         };
         let is_moved = self.gate.is_moved.load(Ordering::SeqCst);
-        (is_in_doubt || is_moved) && self.leading_term().is_some() && self.is_finalized()
+        (is_in_doubt || is_moved) && self.leading_term().is_some()
+    }
+
+    /// A serving standby changes nothing, and receives the migration from its main server.
+    #[cold]
+    fn needs_migration(&self) -> bool {
+        let is_migrated = self.following().is_some()
+            || self
+                .version()
+                .is_ok_and(|version| version >= StoreVersion::OLDEST_SERVED);
+        self.gate
+            .is_migrated
+            .fetch_or(is_migrated, Ordering::Relaxed);
+        !is_migrated
     }
 }

@@ -1,0 +1,239 @@
+//! Brings a store from before version 0.7.0 to stored version 4 (docs/design/versions.md).
+//!
+//! Each repair can be repeated, and leaves a store that the earlier program still reads. Only the
+//! last commit raises the version, so the next attempt completes one that was interrupted.
+
+pub(super) mod last_uses;
+
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use strongroom_backup::NotMade;
+use strongroom_backup::schedule::Source;
+use strongroom_base::durable::replace_file_with;
+use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::nodes::NodeStatus;
+use strongroom_core::restriction::{Activity, Restriction};
+use strongroom_core::runner::{self, Next, Routine};
+use strongroom_core::threads::sharded::locked;
+use strongroom_core::unsealed::Core;
+use strongroom_health::Condition;
+use strongroom_store::{Kind, StoreVersion, remove_file};
+
+use super::Server;
+use crate::services::CATALOG;
+
+/// The backup in the data folder that precedes the migration.
+const BACKUP_FILE: &str = "before-migration.backup";
+const PAUSE: Duration = Duration::from_millis(250);
+const RETRY: Next = Next::Retry {
+    min: Duration::from_secs(1),
+    max: Duration::from_secs(30),
+};
+/// How long [`Server::wait_for_migration`] waits.
+const WAIT_MAX: Duration = Duration::from_secs(15);
+const JOB: &str = "the migration";
+
+/// The reason why a store is not migrated.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("the leader has not migrated it yet")]
+    Follower,
+    #[error("it has not been compared with its backup journal")]
+    Uncompared,
+    #[error("node {0} runs an older program, or has not left the cluster yet")]
+    OlderNode(String),
+    #[error("its backup cannot be written to {BACKUP_FILE} in the data folder: {0}")]
+    Backup(io::Error),
+    #[error("a step has failed: {0}")]
+    Failed(#[from] Failure),
+}
+
+impl Obstacle {
+    fn remedy(&self) -> &'static str {
+        match self {
+            Self::Follower => "upgrade all nodes, and see `strongroom status` on the leader",
+            Self::Uncompared => "if this lasts, resolve journal_failing",
+            Self::OlderNode(_) => "stop or upgrade that node",
+            Self::Backup(_) | Self::Failed(_) => "fix that cause; the server tries again",
+        }
+    }
+}
+
+/// The last obstacle with its remedy, for the operator who unseals.
+#[derive(Default)]
+struct LastObstacle(Mutex<Option<String>>);
+
+impl Server {
+    /// Waits briefly for the store to be migrated.
+    ///
+    /// # Errors
+    /// The reason why it is not, with the remedy.
+    pub async fn wait_for_migration(&self) -> Result<(), String> {
+        let deadline = tokio::time::Instant::now() + WAIT_MAX;
+        while let Some(core) = self.core().filter(|core| is_due(core)) {
+            if tokio::time::Instant::now() >= deadline {
+                let last = locked(&core.extensions.get::<LastObstacle>().0).clone();
+                return Err(last.unwrap_or_else(|| "the store is being migrated".to_owned()));
+            }
+            drop(core);
+            tokio::time::sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Migrates the store if that is due, and returns the step after this attempt. The store must
+    /// have been compared with its journal.
+    pub(super) async fn migrate(&self, core: &Core) -> Next {
+        match is_due(core) {
+            true => report(core, self.attempt_migration(core).await.err()),
+            false => report(core, None),
+        }
+    }
+
+    async fn attempt_migration(&self, core: &Core) -> Result<(), Obstacle> {
+        let _lead = core.lead().ok_or(Obstacle::Follower)?;
+        if let Some(nodes) = core.nodes() {
+            let nodes = nodes.cluster_status().await.nodes;
+            if let Some(node) = nodes.into_iter().find(may_run_older_program) {
+                return Err(Obstacle::OlderNode(node.name));
+            }
+        }
+        let (from, data) = (core.records.version()?, self.folder.path());
+        back_up(core, data).await.map_err(Obstacle::Backup)?;
+        core.records.index_grantees().await?;
+        for definition in CATALOG.definitions() {
+            (definition.migrate)(core).await?;
+        }
+        last_uses::store(core, data).await?;
+        core.raise_version(StoreVersion::OLDEST_SERVED).await?;
+        tracing::warn!(
+            %from,
+            to = %StoreVersion::OLDEST_SERVED,
+            backup = %data.join(BACKUP_FILE).display(),
+            "migrated the store; older programs now refuse it"
+        );
+        Ok(())
+    }
+}
+
+/// Migrates the store as soon as that is possible, and removes its backup once that is not needed.
+pub(super) async fn run(server: Weak<Server>, core: Weak<Core>) {
+    runner::repeat(core, Migration(server)).await;
+}
+
+struct Migration(Weak<Server>);
+
+impl Routine for Migration {
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let Some(server) = self.0.upgrade() else {
+            return Next::Stop;
+        };
+        if !core.is_current() {
+            return Next::After(PAUSE);
+        }
+        if core.records.is(Restriction::Unmigrated) {
+            // A server on hold writes no journal, and `resume` compares it.
+            let is_uncompared = core.records.awaits_comparison()
+                && !core.records.is(Restriction::Restored)
+                && !core.records.is(Restriction::Follower);
+            return match is_uncompared && is_due(&core) {
+                true => report(&core, Some(Obstacle::Uncompared)),
+                false => server.migrate(&core).await,
+            };
+        }
+        report(&core, None);
+        let finished = clean_up(&core, server.folder.path()).await;
+        core.record_job(JOB, finished.as_ref().err());
+        match finished {
+            Ok(true) => Next::Stop,
+            Ok(false) => Next::After(PAUSE),
+            Err(_) => RETRY,
+        }
+    }
+}
+
+/// A store that is behind or superseded must stay as it is, and has its own condition.
+fn is_due(core: &Core) -> bool {
+    core.records.is(Restriction::Unmigrated) && core.may(Activity::Change)
+}
+
+/// A node that is absent and silent refuses the migrated store when it returns.
+fn may_run_older_program(node: &NodeStatus) -> bool {
+    let has_answered = node.version.is_some();
+    (node.present || has_answered)
+        && node.program_version < Some(StoreVersion::OLDEST_SERVED.number())
+}
+
+/// Raises or withdraws `migration_pending`, and returns when to try again.
+fn report(core: &Core, obstacle: Option<Obstacle>) -> Next {
+    let finding = obstacle.as_ref().map(|obstacle| {
+        let cause = format!("the store must be migrated, but {obstacle}");
+        Condition::MigrationPending.found(cause, obstacle.remedy())
+    });
+    let text = (finding.as_ref()).map(|found| format!("{}; {}", found.cause, found.next_step));
+    *locked(&core.extensions.get::<LastObstacle>().0) = text;
+    core.health.post("the store's version", finding);
+    match obstacle {
+        Some(Obstacle::Backup(_) | Obstacle::Failed(_)) => RETRY,
+        _ => Next::After(PAUSE),
+    }
+}
+
+/// Replaces the backup of an earlier attempt, because the earlier program may have run since.
+async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
+    let kind = match core.hooks() {
+        Some(_) => Kind::Dev,
+        None => Kind::Server,
+    };
+    let source = Source::unlinked(data.to_owned(), kind, core.env.clock.now());
+    let data = data.to_owned();
+    let write = move |file: &mut _| source.write(file).map_err(io::Error::other::<NotMade>);
+    strongroom_workers::spawn_blocking(move || replace_file_with(&data, BACKUP_FILE, write)).await?
+}
+
+/// Does what remains on each node after the migration, and returns whether nothing is left.
+async fn clean_up(core: &Core, data: &Path) -> Result<bool, Failure> {
+    last_uses::store(core, data).await?;
+    let modified = |name| data.join(name).metadata().and_then(|file| file.modified());
+    let Ok(made) = modified(BACKUP_FILE) else {
+        return Ok(true);
+    };
+    // The backup has the former `hsm.seal`, which a removed slot would still open.
+    let has_old_seal = modified(SEAL_FILE).is_ok_and(|changed| changed > made);
+    if !has_old_seal && core.records.version()? < StoreVersion::NEWEST {
+        return Ok(false);
+    }
+    remove_file(data, BACKUP_FILE).map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?;
+    tracing::info!("removed the backup from before the migration");
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_nodes_that_can_write_an_older_version_delay_the_migration() {
+        for (present, version, program_version, delays) in [
+            (true, Some("0.3.0"), None, true),
+            (true, Some("0.6.0"), Some(3), true),
+            (false, Some("0.6.0"), Some(3), true),
+            (true, None, None, true),
+            (false, None, None, false),
+            (true, Some("0.7.0"), Some(4), false),
+        ] {
+            let node = json!({
+                "id": 2, "name": "b", "address": "b:1", "role": "follower", "state": "serving",
+                "present": present, "version": version, "program_version": program_version,
+            });
+            let status = serde_json::from_value(node.clone()).unwrap();
+            assert_eq!(may_run_older_program(&status), delays, "{node}");
+        }
+    }
+}
