@@ -55,8 +55,8 @@ use strongroom_key_process::engine::{KeyEngine, NoMemory, Setup};
 use strongroom_key_process::serve::Server;
 use strongroom_key_protocol::command::GetStoreKeys;
 use strongroom_store::{
-    Anchor, Commit, Engine, Entry, Folder, Health, Kind, Measured, Memory, Page, Pending,
-    Statement, StoreError,
+    Anchor, Commit, Engine, Entry, Folder, Health, Kind, Marker, Measured, Memory, Page, Pending,
+    Statement, StoreError, StoreVersion,
 };
 use tokio::sync::oneshot;
 
@@ -580,6 +580,12 @@ async fn open(
     let (keys, audit) = (key_process.clone(), Arc::clone(audit));
     let core = Core::open(catalog, env, settings, store, keys, audit, Arc::default());
     core.records.index_grantees().await.unwrap();
+    // A server that answers calls never has an older version.
+    if core.records.version().unwrap() < StoreVersion::V4 {
+        let marker = Marker::Finalized(StoreVersion::V4);
+        let changes = core.records.setting_marker(marker).unwrap();
+        core.records.commit(changes).await.unwrap();
+    }
     core
 }
 
