@@ -4,7 +4,6 @@ import pathlib
 import shutil
 
 import pytest
-from cluster import until
 from cryptography import x509
 from previous_release import PREVIOUS_FORMAT, RELEASES, Release
 from provider_guide import Guide
@@ -13,7 +12,7 @@ ALICE = "--username alice --role crypto-user"
 
 
 @pytest.mark.parametrize("release", [*RELEASES, PREVIOUS_FORMAT], ids=str)
-def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guide, release: Release) -> None:
+def test_stored_keys_work_and_former_passwords_cause_no_lockout(guide: Guide, release: Release) -> None:
     hsm, new, old = guide.hsm, guide.hsm.program, pathlib.Path(release.program())
 
     def switch_to(program: pathlib.Path) -> None:
@@ -46,7 +45,4 @@ def test_stored_keys_work_and_former_passwords_wait_for_finalization(guide: Guid
         hsm.tool("-O", pin="alice:second")
         switch_to(new)
 
-    if release.store_version == 1:
-        assert not survives_retries()
-        hsm.run(str(new), "upgrade", "finalize", "--data", str(hsm.data), "--yes")
-    until(survives_retries, bool)
+    assert survives_retries()

@@ -88,12 +88,6 @@ impl Hsm {
                 self.lease.set(until);
                 Ok(())
             }),
-            api::EnablePasswordHistory::NUMBER => {
-                run(request, out, |api::EnablePasswordHistory {}| {
-                    self.keeps_password_history.store(true, Ordering::Relaxed);
-                    Ok(())
-                })
-            }
             api::GetUsage::NUMBER => run(request, out, |api::GetUsage {}| {
                 let state = self.require_state()?;
                 Ok(usage(state))

@@ -1,7 +1,7 @@
 //! The state of an HSM, which starts sealed, loads its records and then serves applications. It
 //! performs no I/O: replies go to a transport, and slow work goes to queues that workers drain.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 
 use rustls::ServerConfig;
@@ -49,8 +49,6 @@ pub struct Hsm {
     /// Set once, when the HSM starts serving applications.
     pub(crate) state: OnceLock<ClusterState>,
     pub(crate) lease: Lease,
-    /// Whether the stored version allows former passwords in user records.
-    pub(crate) keeps_password_history: AtomicBool,
     /// The number of transactions that the service could not copy to its backup journal.
     pub(crate) uncopied_count: AtomicU64,
     memory: Mutex<Box<dyn WorkingMemory>>,
@@ -115,7 +113,6 @@ impl Hsm {
             startup: Mutex::default(),
             state: OnceLock::new(),
             lease: Lease::unlimited(),
-            keeps_password_history: AtomicBool::new(false),
             uncopied_count: AtomicU64::new(0),
             memory: Mutex::new(setup.working_memory),
             connection_count: AtomicUsize::new(0),

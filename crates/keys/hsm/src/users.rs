@@ -143,7 +143,7 @@ impl User {
         }
     }
 
-    /// Returns a copy without former passwords, which every release can read.
+    /// Returns a copy without former passwords.
     pub(crate) fn without_history(&self) -> Self {
         Self {
             former: Vec::new(),

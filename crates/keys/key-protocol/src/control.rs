@@ -118,9 +118,7 @@ commands! {
         /// The records.
         records: List<StoredRecord<'a>>,
     } -> u32;
-    /// Lets user records hold the hashes of former passwords, which programs of stored version 1
-    /// cannot read.
-    30 EnablePasswordHistory {} -> ();
+    // Number 30 is retired, and must not be reused.
 
     /// Waits for the next transaction and returns it. It blocks its socket, so the service sends it
     /// on the second one.

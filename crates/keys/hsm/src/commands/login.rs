@@ -3,7 +3,6 @@
 //! concurrent logins with the right password do not lock the user out.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::error::ErrorCode;
@@ -171,16 +170,6 @@ impl Hsm {
         }
     }
 
-    /// Returns `user` with a new password. Admins have no history, so all their failures count.
-    pub(super) fn replace_password(&self, user: &User, verifier: Verifier) -> User {
-        let changed = user.with_password(verifier);
-        let is_enabled = self.keeps_password_history.load(Ordering::Relaxed);
-        match is_enabled && user.role == api::Role::CryptoUser {
-            true => changed,
-            false => changed.without_history(),
-        }
-    }
-
     /// Continues after a correct password, and hashes the new one if there is any.
     fn accept_password(self: &Arc<Self>, state: &ClusterState, attempt: Attempt, user: &User) {
         let new_verifier = match &attempt.purpose {
@@ -216,7 +205,7 @@ impl Hsm {
         };
         let updated = match &new_verifier {
             None => current.with_attempts(0),
-            Some(verifier) => self.replace_password(current, verifier.clone()),
+            Some(verifier) => replace_password(current, verifier.clone()),
         };
         let edit = Edit::put(&records, Record::User(Arc::new(updated)));
         let login = Login::new(current);
@@ -406,5 +395,14 @@ fn audit_event(operation: &'static str, user: String, outcome: u16) -> AuditEven
         user,
         subject: String::new(),
         object: 0,
+    }
+}
+
+/// Returns `user` with a new password. Admins have no history, so all their failures count.
+pub(super) fn replace_password(user: &User, verifier: Verifier) -> User {
+    let changed = user.with_password(verifier);
+    match user.role == api::Role::CryptoUser {
+        true => changed,
+        false => changed.without_history(),
     }
 }

@@ -9,7 +9,7 @@ use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::List;
 
 use super::RequestContext;
-use super::login::ZEROIZE;
+use super::login::{ZEROIZE, replace_password};
 use crate::attempts::{Attempt, AttemptPurpose, CHANGE_PASSWORD};
 use crate::authorization::Caller;
 use crate::changes::{AuditEvent, Edit};
@@ -168,7 +168,7 @@ impl Hsm {
         let records = context.state.records();
         let current = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
         let event = user_event(context, CHANGE_PASSWORD, &name);
-        let changed = Arc::new(self.replace_password(current, verifier));
+        let changed = Arc::new(replace_password(current, verifier));
         let edits = vec![Edit::put(&records, Record::User(changed))];
         drop(records);
         self.commit(context, pending, edits, event, ());

@@ -107,13 +107,6 @@ impl Cluster {
         self.hsms.insert(index, Arc::new(hsm));
     }
 
-    /// Tells the running HSMs that the upgrade is finalized.
-    pub(crate) fn enable_password_history(&self) {
-        for hsm in self.hsms.values() {
-            control(hsm, &api::EnablePasswordHistory {});
-        }
-    }
-
     pub(crate) fn hsm(&self, index: usize) -> &Arc<Hsm> {
         &self.hsms[&index]
     }

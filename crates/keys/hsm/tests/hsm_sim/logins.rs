@@ -162,7 +162,6 @@ fn fail_login(cluster: &mut Cluster, name: &str, password: &[u8]) -> u8 {
 #[test]
 fn a_former_password_neither_counts_nor_resets_the_count() {
     let mut cluster = Cluster::with_users(1);
-    cluster.enable_password_history();
     let admin = cluster.log_in("admin");
     set_password(&mut cluster, &admin, "alice", b"second password");
     (0..3).for_each(|hsm| cluster.restart(hsm));
@@ -188,7 +187,6 @@ fn a_former_password_neither_counts_nor_resets_the_count() {
 #[test]
 fn a_password_that_is_set_again_works() {
     let mut cluster = Cluster::with_users(1);
-    cluster.enable_password_history();
     let admin = cluster.log_in("admin");
     set_password(&mut cluster, &admin, "alice", b"second password");
     set_password(&mut cluster, &admin, "alice", PASSWORD);
@@ -200,7 +198,6 @@ fn a_password_that_is_set_again_works() {
 #[test]
 fn a_former_password_does_not_count_if_its_attempt_is_interrupted() {
     let mut cluster = Cluster::with_users(1);
-    cluster.enable_password_history();
     let admin = cluster.log_in("admin");
     set_password(&mut cluster, &admin, "alice", b"second password");
     for (fault, reply) in [
@@ -216,15 +213,11 @@ fn a_former_password_does_not_count_if_its_attempt_is_interrupted() {
 }
 
 #[test]
-fn a_former_password_counts_for_admins_and_before_finalization() {
+fn a_former_password_counts_for_admins() {
     let mut cluster = Cluster::with_users(1);
     let admin = cluster.log_in("admin");
-    set_password(&mut cluster, &admin, "alice", b"second password");
-    cluster.enable_password_history();
     set_password(&mut cluster, &admin, "admin", b"second password");
-    for name in ["alice", "admin"] {
-        assert_eq!(fail_login(&mut cluster, name, PASSWORD), 1, "{name}");
-    }
+    assert_eq!(fail_login(&mut cluster, "admin", PASSWORD), 1);
 }
 
 #[test]

@@ -15,11 +15,9 @@ use strongroom_core::runner::Backoff;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::control::{
-    ClusterSeal, CreateInitialUsers, EnablePasswordHistory, GetUsage, OpenCluster, TakeChanges,
-    Usage,
+    ClusterSeal, CreateInitialUsers, GetUsage, OpenCluster, TakeChanges, Usage,
 };
 use strongroom_key_protocol::mode::Mode;
-use strongroom_store::StoreVersion;
 use tokio::io::Interest;
 use tokio::net::UnixDatagram;
 use tokio::sync::Notify;
@@ -45,8 +43,6 @@ const RESTART_DELAY_MAX: Duration = Duration::from_secs(10);
 const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay before a first start that the backup journal refused is recorded again.
 const JOURNAL_RETRY_DELAY: Duration = Duration::from_secs(1);
-/// The poll interval for the stored version, until the upgrade is finalized.
-const VERSION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval between samples of an HSM's usage.
 const METRICS_INTERVAL: Duration = Duration::from_secs(60);
 const NO_WAIT: Timespec = Timespec {
@@ -175,7 +171,6 @@ impl Supervisor {
         self.open_cluster(&process.control).await?;
         self.create_initial_users(&process.control).await?;
         let trust_anchor = process.while_running(self.wait_for_certificate()).await??;
-        let has_formats = self.enable_formats(&process.control).await?;
         let evicted = Arc::new(Notify::new());
         let replica = self.join(&process, &evicted).await?;
         if let Some(trust_anchor) = trust_anchor {
@@ -194,7 +189,6 @@ impl Supervisor {
         tokio::select! {
             result = replicating => result,
             never = self.collect_metrics(&process.control) => match never {},
-            Err(error) = self.await_finalization(&process.control), if !has_formats => Err(error),
             () = evicted.notified() => Err(HsmError::Lagging),
         }
     }
@@ -361,24 +355,6 @@ impl Supervisor {
                 return Ok(outcome);
             }
         }
-    }
-
-    /// Lets the HSM write its newest formats. Returns false if the stored version forbids them.
-    async fn enable_formats(&self, control: &Client) -> Result<bool, HsmError> {
-        let version = self.core()?.records.version();
-        // A store that cannot be read now is asked again, and must not stop the HSM.
-        let is_finalized = version.is_ok_and(|version| version >= StoreVersion::V2);
-        if is_finalized {
-            control.call(&EnablePasswordHistory {}).await?;
-        }
-        Ok(is_finalized)
-    }
-
-    async fn await_finalization(&self, control: &Client) -> Result<(), HsmError> {
-        while !self.enable_formats(control).await? {
-            tokio::time::sleep(VERSION_POLL_INTERVAL).await;
-        }
-        Ok(())
     }
 
     /// Samples the HSM's usage once a minute.
