@@ -100,7 +100,7 @@ fn statements(members: &Members, language: Language) -> Result<Vec<Statement>, P
         .collect()
 }
 
-pub(crate) fn unique_sids(statements: &[Statement]) -> Result<(), PolicyError> {
+fn unique_sids(statements: &[Statement]) -> Result<(), PolicyError> {
     let mut seen = std::collections::BTreeSet::new();
     for (index, statement) in statements.iter().enumerate() {
         let Some(sid) = statement.sid.as_deref().filter(|sid| !sid.is_empty()) else {

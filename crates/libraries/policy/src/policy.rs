@@ -172,11 +172,6 @@ impl Policy {
         &self.statements
     }
 
-    /// Fails if two statements have the same Sid, which only [`Grammar::Key`] allows.
-    pub fn require_unique_sids(&self) -> Result<(), PolicyError> {
-        parse::unique_sids(&self.statements)
-    }
-
     /// Every principal any statement names, for the check that they exist.
     pub fn principals(&self) -> impl Iterator<Item = &Principal> {
         self.statements

@@ -23,8 +23,6 @@ pub(super) fn attach(
     document: &str,
 ) -> Result<Option<String>, Failure> {
     let policy = parse(document)?;
-    core.records
-        .require_storable(&policy, |text| crate::invalid(text).into())?;
     let (mut absent, mut failed) = (None, None);
     let bound = policy.map_principals(|member, value| {
         let Principal::Identity { .. } = Principal::parse(member, value)? else {

@@ -40,9 +40,6 @@ pub(super) fn accept<O: Operation>(
 ) -> Result<(PolicyKind, String), Failure> {
     let malformed = |text| refuse_with(KmsException::MalformedPolicyDocument, text);
     let policy = Policy::parse(document.as_str(), Grammar::Key).map_err(|error| refusal(&error))?;
-    request.core().records.require_storable(&policy, |text| {
-        refuse_with(KmsException::MalformedPolicyDocument, text)
-    })?;
     let can_be_named = |principal: &Principal| match principal {
         Principal::Federated(_) | Principal::CanonicalUser(_) => false,
         Principal::Anyone

@@ -93,9 +93,6 @@ impl Operation for PutBucketPolicy {
         let policy = parse(request.input())?;
         validate(&policy, &bucket.arn())
             .map_err(|invalid| refuse_with(Code::MalformedPolicy, invalid.to_string()))?;
-        call.core
-            .records
-            .require_storable(&policy, |text| refuse_with(Code::MalformedPolicy, text))?;
         let blocked = bucket.record.public_access;
         if is_public(&policy) && blocked.is_some_and(|blocked| blocked.blocks_policy) {
             let text = text::public_policy_blocked(&call.caller.arn, &bucket.arn());

@@ -240,9 +240,6 @@ fn parse(call: &Call<'_>, document: &NonEmptyResourcePolicyType) -> Result<Polic
     let malformed = |message: &str| refuse_with(SecretsException::MalformedPolicyDocument, message);
     let policy = Policy::parse(document.as_str(), Grammar::Key);
     let policy = policy.map_err(|error| malformed(&text::malformed_policy(&error.to_string())))?;
-    call.core.records.require_storable(&policy, |text| {
-        refuse_with(SecretsException::MalformedPolicyDocument, text)
-    })?;
     let bound = bind_or_name(call.core, &policy, call.region.partition())?;
     bound.map_err(|_| malformed(text::UNSUPPORTED_PRINCIPAL))
 }

@@ -1,6 +1,5 @@
 //! The stored version (docs/design/versions.md).
 
-use strongroom_policy::Policy;
 use strongroom_store::{Marker, StoreVersion};
 
 use super::{Changes, Repository};
@@ -27,21 +26,6 @@ impl Repository {
             )));
         }
         Ok(())
-    }
-
-    /// Refuses a resource policy that programs of the stored version cannot read. `refuse` turns
-    /// the message into the error of the calling service.
-    pub fn require_storable(
-        &self,
-        policy: &Policy,
-        refuse: fn(String) -> Failure,
-    ) -> Result<(), Failure> {
-        match policy.require_unique_sids() {
-            Err(error) if self.version()? < StoreVersion::V2 => Err(refuse(format!(
-                "{error} Rename it, or ask the operator to run `strongroom upgrade finalize`."
-            ))),
-            _ => Ok(()),
-        }
     }
 
     /// Returns whether the store has `marker`.
