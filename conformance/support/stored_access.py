@@ -139,13 +139,6 @@ def check_revoking(api: Api) -> None:
         command(api, f"allow {holder} --secret {secret} {level}")
 
 
-def check_sharing_waits(api: Api) -> None:
-    iam, name = api.client("iam"), {"UserName": "dave", "PolicyName": "strongroom-access"}
-    before = iam.get_user_policy(**name)["PolicyDocument"]
-    assert "upgrade finalize" in command(api, f"allow dave --secret {OWN} --share", status=1)
-    assert iam.get_user_policy(**name)["PolicyDocument"] == before
-
-
 def check_sharing(api: Api) -> None:
     add_user(api, "frank")
     command(api, f"allow frank --secret {OWN}", "dave", status=1)

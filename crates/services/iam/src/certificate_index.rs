@@ -1,6 +1,4 @@
 //! Signing certificates by fingerprint, which identify KMIP clients.
-//!
-//! Use it only from stored version 2 on: an older leader does not announce its changes.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

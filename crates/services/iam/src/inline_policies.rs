@@ -9,9 +9,8 @@ use strongroom_aws::text::iam as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::InlinePolicyRecord;
-use strongroom_core::storage::repository::{EntityRecord, Repository};
+use strongroom_core::storage::repository::EntityRecord;
 use strongroom_policy::{IDENTITY_DOCUMENT_BYTES_MAX, counted_characters};
-use strongroom_store::StoreVersion;
 
 use super::inputs::{AsksForDocument, BringsDocument, Lists, Names, NamesInlinePolicy};
 use super::subjects::{Holder, Subject};
@@ -21,16 +20,6 @@ use super::{documents, in_turn, pages, replace};
 pub const ACCESS_POLICY: &str = "strongroom-access";
 /// It has a limit of its own, that of any document, because a user's would hold only a few secrets.
 pub const ACCESS_POLICY_CHARACTERS_MAX: usize = IDENTITY_DOCUMENT_BYTES_MAX;
-/// The most that `revoke` of version 0.6.0 can write back.
-const EARLIER_CHARACTERS_MAX: usize = 10_240;
-
-/// Returns the limit of [`ACCESS_POLICY`] in the stored version.
-pub fn access_policy_limit(records: &Repository) -> Result<usize, Failure> {
-    Ok(match records.version()? < StoreVersion::V4 {
-        true => EARLIER_CHARACTERS_MAX,
-        false => ACCESS_POLICY_CHARACTERS_MAX,
-    })
-}
 
 /// IAM API, PutUserPolicy, PutGroupPolicy, PutRolePolicy. Errors: NoSuchEntity, MalformedPolicyDocument,
 /// LimitExceeded.
@@ -54,7 +43,7 @@ impl<I: BringsDocument<Record: Holder>> Operation for PutPolicy<I> {
         let mut stored = I::Record::get(request.call(), input.name())?;
         let inline = &mut stored.record.policies_mut().inline;
         put(inline, input.policy_name(), input.document());
-        require_fit(&request.core().records, &stored.record, input.policy_name())?;
+        require_fit(&stored.record, input.policy_name())?;
         replace(&request, &stored).await
     }
 }
@@ -83,7 +72,7 @@ fn position(inline: &[InlinePolicyRecord], name: &str) -> Result<usize, usize> {
 }
 
 /// Checks the size of the policies that share a limit with the policy `name`.
-fn require_fit<H: Holder>(records: &Repository, holder: &H, name: &str) -> Result<(), Failure> {
+fn require_fit<H: Holder>(holder: &H, name: &str) -> Result<(), Failure> {
     let is_generated = |name: &str| name.eq_ignore_ascii_case(ACCESS_POLICY);
     let policies = holder.policies().inline.iter();
     let used: usize = policies
@@ -91,7 +80,7 @@ fn require_fit<H: Holder>(records: &Repository, holder: &H, name: &str) -> Resul
         .map(|policy| counted_characters(&policy.document))
         .sum();
     let max = match is_generated(name) {
-        true => access_policy_limit(records)?,
+        true => ACCESS_POLICY_CHARACTERS_MAX,
         false => H::INLINE_CHARACTERS_MAX,
     };
     if used <= max {

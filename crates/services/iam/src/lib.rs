@@ -22,7 +22,7 @@ use strongroom_core::table;
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_core::usage::{self, quotas};
 
-pub use inline_policies::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX, access_policy_limit};
+pub use inline_policies::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX};
 use subjects::{Holder, Subject};
 
 pub(crate) mod access_keys;

@@ -17,7 +17,6 @@ use strongroom_core::storage::repository::views::Current;
 use strongroom_core::storage::secrets::Place;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::unsealed::Core;
-use strongroom_store::StoreVersion;
 
 use super::budget::Budget;
 use super::filter::Filter;
@@ -201,10 +200,6 @@ impl LastUses {
             .into_iter()
             .collect();
         let stored = core.records.view::<Uses>(place).await?;
-        // Nodes of version 1 store uses without telling the views, so the next search starts afresh.
-        if core.nodes().is_some() && core.records.version()? < StoreVersion::V2 {
-            core.records.drop_view::<Uses>(place);
-        }
         Ok(Self { noted, stored })
     }
 }

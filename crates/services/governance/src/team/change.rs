@@ -12,8 +12,7 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_policy::{counted_characters, matches_pattern};
-use strongroom_service_iam::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX, access_policy_limit};
-use strongroom_store::StoreVersion;
+use strongroom_service_iam::{ACCESS_POLICY, ACCESS_POLICY_CHARACTERS_MAX};
 
 use super::assets::{Scope, describe};
 use super::given::Given;
@@ -188,15 +187,6 @@ impl<'c> Change<'c> {
         right: &'static Right,
         end: Option<UnixMillis>,
     ) -> Result<(), Failure> {
-        let (call, records) = (self.iam.call, &self.iam.call.core.records);
-        if !right.is_released() || self.owner.is_some() {
-            let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
-            records.require_version(
-                StoreVersion::V4,
-                &format!("Giving '{}'", right.level.as_str()),
-                refuse,
-            )?;
-        }
         let giver = match &self.owner {
             Some(owner) if owner.id == self.holder.entity().id => {
                 return Err(owner::refusal("You cannot share with yourself."));
@@ -205,8 +195,7 @@ impl<'c> Change<'c> {
                 owner.require_held(scope, right, end).await?;
                 Giver::Owner(owner.id.clone())
             }
-            None if records.version()? < StoreVersion::V4 => Giver::Unrecorded,
-            None => Giver::Administrator(call.caller.unique_id().to_owned()),
+            None => Giver::Administrator(self.iam.call.caller.unique_id().to_owned()),
         };
         let is_replaced = |held: &Permission| {
             (held.right, &held.pattern, held.giver.owner())
@@ -446,24 +435,17 @@ impl<'c> Change<'c> {
 
     async fn save(&self, document: Option<&str>) -> Result<(), Failure> {
         let (call, holder) = (self.iam.call, &self.holder);
-        let full_limit = access_policy_limit(&call.core.records)?;
         let limit = match self.owner.is_some() && self.goal == Goal::Access {
-            true => full_limit - RESERVED_CHARACTERS,
-            false => full_limit,
+            true => ACCESS_POLICY_CHARACTERS_MAX - RESERVED_CHARACTERS,
+            false => ACCESS_POLICY_CHARACTERS_MAX,
         };
         let step = match document {
             Some(document) if counted_characters(document) > limit => {
-                let remedy = match full_limit < ACCESS_POLICY_CHARACTERS_MAX {
-                    true => {
-                        "Ask the operator to run `strongroom upgrade finalize`, which raises this limit."
-                    }
-                    false => {
-                        "Replace single names with a prefix such as shop/*, or give some of the access to a group."
-                    }
-                };
                 let label = holder.label();
                 let message = format!(
-                    "The policy of {label} would exceed {limit} characters, so nothing was changed. {remedy}"
+                    "The policy of {label} would exceed {limit} characters, so nothing was changed. \
+                     Replace single names with a prefix such as shop/*, or give some of the access \
+                     to a group."
                 );
                 return Err(refuse_with(KmsException::LimitExceeded, message));
             }

@@ -84,9 +84,6 @@ impl Operation for RemovePrincipal {
                 .await
                 .map_err(|failure| with_remark(failure, "Nothing was changed."))?;
         }
-        if holder.kind() == HolderType::User {
-            sessions::require_endable(call)?;
-        }
         let is_dry_run = is_on(input.is_dry_run);
         let succession = Succession::plan(&iam, Loss::Principal(&holder)).await?;
         let shares = succession.settle(input.shares.as_ref(), is_dry_run).await?;

@@ -19,7 +19,7 @@ use strongroom_core::storage::records::RoleRecord;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudtrail::search::{Gap, Sessions, sessions_of};
-use strongroom_store::{Cursor, StoreVersion, Table};
+use strongroom_store::{Cursor, Table};
 
 use super::holder::Holder;
 use super::iam::with_remark;
@@ -30,19 +30,6 @@ const FEDERATE: &str = "sts:GetFederationToken";
 const REMEDY: &str = "revoke the sessions of each role that the user could assume";
 const UNFINALIZED: &str = "because the server's upgrade is not finalized. To end them earlier, ask \
                            the operator to run `strongroom upgrade finalize`";
-
-/// Refuses the removal of a user while a program that ignores ended sessions can use the store.
-pub(super) fn require_endable(call: &Call<'_>) -> Result<(), Failure> {
-    let refuse: fn(String) -> Failure = |cause| {
-        let message = format!(
-            "{cause} Nothing was changed. To end the access now, attach the policy AWSDenyAll to \
-             the user, and {REMEDY}."
-        );
-        refuse_with(KmsException::UnsupportedOperation, message)
-    };
-    let records = &call.core.records;
-    records.require_version(StoreVersion::V3, "Ending a user's role sessions", refuse)
-}
 
 /// Returns a user or role as the source of sessions. A group is none.
 pub(super) fn source(holder: &Holder) -> Option<Source<'_>> {
@@ -115,8 +102,6 @@ pub(super) async fn end_sign_ins(
     is_dry_run: bool,
 ) -> Result<Vec<String>, Failure> {
     let (records, account) = (&call.core.records, call.caller.account);
-    let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
-    records.require_version(StoreVersion::V4, "Ending a person's sessions", refuse)?;
     let source = Source::Person(account, person);
     if source.is_behind(&call.caller) {
         let message = "You cannot remove yourself. Ask another administrator.";

@@ -10,7 +10,6 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_core::identity::{Caller, Session};
 use strongroom_core::storage::records::{SessionOf, SessionRecord};
-use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::all_at_once;
 
 use super::policy::AccessPolicy;
@@ -265,14 +264,16 @@ async fn real_calls_succeed_for_exactly_what_is_allowed() {
 async fn concurrent_changes_are_all_kept_up_to_the_size_limit() {
     let team = Team::new().await;
     let root = team.bench.root();
+    // Each name is stored twice, so about 120 of these fill the policy.
+    let folder = "x".repeat(480);
     let mut results = Vec::new();
-    for round in 0..10 {
+    for round in 0..18 {
         results.extend(
             all_at_once((0..8).map(|number| {
                 team.call(
                     &root,
                     "AllowAccess",
-                    change("secret", &format!("team-{round}-{number}/*")),
+                    change("secret", &format!("team-{round}-{number}/{folder}/*")),
                 )
             }))
             .await,
@@ -286,7 +287,7 @@ async fn concurrent_changes_are_all_kept_up_to_the_size_limit() {
     );
     check(
         &results.into_iter().find_map(Result::err).unwrap(),
-        "`strongroom upgrade finalize`",
+        "a prefix such as shop/*",
     );
 }
 
@@ -576,15 +577,7 @@ async fn removing_a_user_ends_the_sessions_that_an_earlier_version_issued() {
     };
     let sessions = [direct, named_after_id, chained, late, other];
     let validity = || sessions.each_ref().map(|session| team.is_valid(session));
-    let (root, input) = (team.bench.root(), json!({"Principal": "dave"}));
-    let (records, before) = (&team.bench.core.records, team.dave().await);
-    for next in [StoreVersion::V2, StoreVersion::V3] {
-        let refused = team.call(&root, "RemovePrincipal", input.clone()).await;
-        check(&refused.unwrap_err(), "`strongroom upgrade finalize`");
-        let finalized = records.setting_marker(Marker::Finalized(next)).unwrap();
-        records.commit(finalized).await.unwrap();
-    }
-    assert_eq!(team.dave().await, before);
+    let input = json!({"Principal": "dave"});
     assert_eq!(validity(), [true; 5]);
     let removed = team.root("RemovePrincipal", input).await;
     assert_eq!(removed["Notes"], json!([]));

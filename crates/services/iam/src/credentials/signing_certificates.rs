@@ -22,7 +22,7 @@ use strongroom_core::identity::accounts::new_unique_id;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::{Expect, StoreVersion};
+use strongroom_store::Expect;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
@@ -175,7 +175,7 @@ async fn require_unique_for_kmip(
     let is_client = tags
         .iter()
         .any(|tag| tag.key.eq_ignore_ascii_case(SPACE_TAG));
-    if !is_client || records.version()? < StoreVersion::V2 {
+    if !is_client {
         return Ok(());
     }
     let fingerprint = sha256(&[der]);

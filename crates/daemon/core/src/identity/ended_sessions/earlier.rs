@@ -26,8 +26,8 @@ const ORIGINS_PER_COMMIT: usize = 128;
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EndedSessionsRecord {}
 
-/// Ends the role sessions of `origins`, from stored version 3 on. For a user, that takes effect with
-/// its deletion, so that it can still assume roles if its removal is abandoned.
+/// Ends the role sessions of `origins`. For a user, that takes effect with its deletion, so that
+/// it can still assume roles if its removal is abandoned.
 pub async fn end(records: &Repository, origins: &BTreeSet<String>) -> Result<(), Failure> {
     let mut unmarked = Vec::new();
     for origin in origins {

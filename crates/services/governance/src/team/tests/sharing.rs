@@ -2,10 +2,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use strongroom_core::identity::Caller;
-use strongroom_store::{Marker, StoreVersion};
+use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_workbench::all_at_once;
 
 use super::{PARAMETERS, SECRETS, Team, check};
+use crate::team::policy::{AccessPolicy, Giver, Permission};
+use crate::team::rights::RIGHTS;
 
 const HOUR: u64 = 3600;
 const SECRET_ARN: &str = "arn:aws:secretsmanager:us-east-1:000000000000:secret";
@@ -14,17 +16,10 @@ impl Team {
     /// Adds the user lead, who owns the secrets in `shop/*` and may write them.
     async fn with_lead() -> Self {
         let team = Self::new().await;
-        team.finalize().await;
         team.add("user", "lead").await;
         team.give("lead", "secret shop/*", "write share", None)
             .await;
         team
-    }
-
-    async fn finalize(&self) {
-        let records = &self.bench.core.records;
-        let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V4));
-        records.commit(finalized.unwrap()).await.unwrap();
     }
 
     async fn add(&self, kind: &str, name: &str) {
@@ -75,7 +70,6 @@ fn request(holder: &str, resource: &str, levels: &str, seconds: Option<u64>) -> 
 async fn nobody_can_use_more_than_an_administrator_gave_to_an_owner() {
     const HOLDERS: [&str; 6] = ["dave", "erin", "lead", "keeper", "staff", "reader"];
     let team = Team::new().await;
-    team.finalize().await;
     for (kind, name) in [
         ("user", "erin"),
         ("user", "lead"),
@@ -616,7 +610,6 @@ async fn an_owner_learns_nothing_about_other_resources() {
 /// The lead owns `shop/*` through the group `leads`, and has shared `shop/db` with Dave.
 async fn with_shared_secret() -> Team {
     let team = Team::new().await;
-    team.finalize().await;
     for (kind, name) in [("user", "lead"), ("user", "heir"), ("group", "leads")] {
         team.add(kind, name).await;
     }
@@ -739,7 +732,6 @@ async fn an_owner_revokes_only_what_it_could_give_again() {
         ("read share", Some(HOUR), "read", false),
     ] {
         let team = Team::new().await;
-        team.finalize().await;
         team.add("user", "lead").await;
         team.give("lead", "secret shop/*", own, seconds).await;
         team.give("dave", "secret shop/*", given, None).await;
@@ -787,20 +779,21 @@ async fn a_principal_holds_a_hundred_permissions_and_expired_ones_make_room() {
 }
 
 #[tokio::test]
-async fn later_levels_wait_for_the_upgrade_and_earlier_policies_stay_usable() {
+async fn a_policy_without_givers_takes_later_levels_and_stays_revocable() {
     let team = Team::new().await;
-    team.give("dave", "secret shop/db", "read", None).await;
+    let read = RIGHTS.iter().find(|right| right.sid == "ReadSecrets");
+    let pattern = format!("{SECRET_ARN}:shop/db-??????");
+    let permission = Permission::new(read.unwrap(), &pattern, Giver::Unrecorded);
+    let document = AccessPolicy([(permission, None)].into()).text().unwrap();
+    let parameters = [
+        ("UserName", "dave"),
+        ("PolicyName", ACCESS_POLICY),
+        ("PolicyDocument", document.as_str()),
+    ];
+    team.iam("PutUserPolicy", &parameters).await;
     let before = team.dave().await;
+    assert_eq!(before["Permissions"][0]["Name"], "shop/db");
     assert_eq!(before["Permissions"][0].get("GivenBy"), None);
-    let refused = team
-        .call(
-            &team.bench.root(),
-            "AllowAccess",
-            request("dave", "secret shop/*", "share", None),
-        )
-        .await;
-    check(&refused.unwrap_err(), "`strongroom upgrade finalize`");
-    team.finalize().await;
     team.give("dave", "secret shop/*", "delete", None).await;
     team.give("dave", "key orders", "decrypt-only", None).await;
     let blob = team
