@@ -1,8 +1,6 @@
 //! Clients: IAM users who are identified by a signing certificate.
 
-use strongroom_aws::kmip::KmipException::{
-    AuthenticationNotSuccessful, GeneralFailure, PermissionDenied,
-};
+use strongroom_aws::kmip::KmipException::{AuthenticationNotSuccessful, PermissionDenied};
 use strongroom_aws::kmip::{Client, SPACE_TAG};
 use strongroom_aws::time::iso8601;
 use strongroom_base::id::AccountId;
@@ -14,7 +12,6 @@ use strongroom_core::threads::aside::aside;
 use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, EXPIRY_NOTICE, Finding, OCCURRENCES_MAX};
 use strongroom_service_iam::certificate_index::CertificateIndex;
-use strongroom_store::StoreVersion;
 
 use crate::records::Space;
 use crate::tables;
@@ -29,10 +26,6 @@ pub async fn authenticate(
     account: AccountId,
     client: &Client,
 ) -> Result<Caller, Failure> {
-    if core.records.version()? < StoreVersion::V2 {
-        let message = "KMIP is unavailable until an operator runs `strongroom upgrade finalize`.";
-        return Err(refuse_with(GeneralFailure, message));
-    }
     let refuse = |fault: &str| {
         let fingerprint = hex::encode(&client.fingerprint);
         let message =
@@ -90,9 +83,6 @@ pub(crate) fn is_space_name(name: &str) -> bool {
 
 /// Updates the conditions `kmip_certificate_expiring` and `kmip_certificate_expired`.
 pub(crate) async fn report_expiry(core: &Core) -> Result<(), Failure> {
-    if core.records.version()? < StoreVersion::V2 {
-        return Ok(());
-    }
     let now = core.env.clock.now();
     let expiring: Vec<_> = core
         .records

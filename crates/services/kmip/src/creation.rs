@@ -13,7 +13,6 @@ use strongroom_core::failure::{Failure, refuse_with, skip_damage};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::repository::Changes;
 use strongroom_crypto::certificate::Certificate;
-use strongroom_store::StoreVersion;
 
 use crate::attributes::{check_limits, enumeration, initialize};
 use crate::authorization::{note_names, space_target};
@@ -25,9 +24,7 @@ use crate::standard::{
     TYPE_PRIVATE_KEY, TYPE_PUBLIC_KEY, TYPE_SECRET_DATA, TYPE_SYMMETRIC_KEY, USAGE_DECRYPT,
     USAGE_ENCRYPT, name,
 };
-use crate::{
-    clients, encodings, lifecycle, material, parts, protection, queries, retrieval, spaces,
-};
+use crate::{clients, encodings, lifecycle, material, protection, queries, retrieval, spaces};
 
 /// The most objects in a space. Concurrent calls can exceed it slightly.
 pub(crate) const OBJECTS_MAX: usize = 200_000;
@@ -238,23 +235,7 @@ pub(crate) fn required(object: &ObjectRecord, name: &str) -> Result<i64, Failure
 }
 
 pub(crate) fn insertion(call: &Call<'_>, object: &ObjectRecord) -> Result<Changes, Failure> {
-    require_storable(call, object)?;
     let changes = queries::put(&call.core.records, None, object)?;
     call.note_resource(object.arn());
     Ok(changes.with_key_material())
-}
-
-/// Refuses an object while an older program can run that would fail to read it, or serve it as
-/// another type.
-fn require_storable(call: &Call<'_>, object: &ObjectRecord) -> Result<(), Failure> {
-    let feature = if object.is_asymmetric_key() || object.object_type() == TYPE_CERTIFICATE {
-        "Storing a certificate, public key or private key"
-    } else if parts::has_several(&object.ciphertext) {
-        "Storing an object above 4 KiB"
-    } else {
-        return Ok(());
-    };
-    let refuse = |message: String| refuse_with(FeatureNotSupported, message);
-    let records = &call.core.records;
-    records.require_version(StoreVersion::V3, feature, refuse)
 }

@@ -14,7 +14,7 @@ use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_iam::certificate_index::CertificateIndex;
-use strongroom_store::{Cursor, StoreVersion};
+use strongroom_store::Cursor;
 
 use crate::records::Space;
 
@@ -98,12 +98,9 @@ pub(crate) fn space_of(user: &UserRecord) -> &str {
 }
 
 async fn certificate_owners(records: &Repository) -> Result<HashSet<String>, Failure> {
-    let mut owners = HashSet::new();
-    if records.version()? >= StoreVersion::V2 {
-        let index = records.view::<CertificateIndex>(&()).await?;
-        owners.extend(index.expiries().map(|(owner, _)| owner.to_owned()));
-    }
-    Ok(owners)
+    let index = records.view::<CertificateIndex>(&()).await?;
+    let owners = index.expiries().map(|(owner, _)| owner.to_owned());
+    Ok(owners.collect())
 }
 
 fn tag<'u>(user: &'u UserRecord, key: &str) -> Option<&'u str> {

@@ -1,7 +1,7 @@
 //! The stored ciphertext of an object. KMS encrypts at most 4 KiB, so longer material is encrypted in
 //! parts, which are stored as [`MAGIC`] and then each with a length of two bytes.
 //!
-//! The record's own authentication protects their order. This form needs stored version 3.
+//! The record's own authentication protects their order.
 
 use strongroom_core::failure::Cause;
 use strongroom_key_protocol::wire::{Field, Reader};

@@ -1,7 +1,6 @@
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use strongroom_aws::kmip::Client;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::{Marker, StoreVersion};
 
 use super::*;
 use crate::clients::{authenticate, report_expiry};
@@ -91,9 +90,6 @@ async fn a_disabled_kms_key_stops_every_use_but_leaves_the_state() {
 #[tokio::test]
 async fn a_space_is_listed_if_it_has_a_client_or_an_object() {
     let bench = Bench::new().await;
-    let records = &bench.core.records;
-    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V2));
-    records.commit(finalized.unwrap()).await.unwrap();
     for (user, space) in [("a", "empty"), ("b", "not/a/space")] {
         let certificate = CertificateParams::default().self_signed(&KeyPair::generate().unwrap());
         let body = STANDARD.encode(certificate.unwrap().der());
@@ -143,12 +139,6 @@ async fn a_certificate_identifies_its_first_user_while_it_is_active_and_valid() 
             .collect::<Vec<_>>()
     };
     let account = bench.root().account;
-    assert!(outcome(account).await.contains("upgrade finalize"));
-    let finalized = bench
-        .core
-        .records
-        .setting_marker(Marker::Finalized(StoreVersion::V2));
-    bench.core.records.commit(finalized.unwrap()).await.unwrap();
     assert!(outcome(account).await.contains("is unknown"));
     let mut ids = Vec::new();
     for user in ["first", "second"] {

@@ -1,7 +1,6 @@
 use rcgen::{CertificateParams, KeyPair};
 use strongroom_base::hex;
 use strongroom_core::storage::records::{Millis, Record};
-use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::all_at_once;
 
 use super::*;
@@ -266,9 +265,9 @@ async fn nobody_can_lift_the_protection_that_an_object_was_created_with() {
 }
 
 #[tokio::test]
-async fn objects_that_older_programs_misread_wait_for_finalizing() {
+async fn large_objects_certificates_and_private_keys_can_be_registered() {
     let bench = Bench::new().await;
-    let (client, records) = (bench.client("a").await, &bench.core.records);
+    let client = bench.client("a").await;
     let register = async |object: &Json| {
         let input = json!({"Object": object, "Attributes": []});
         client.call("Register", input).await.map(drop)
@@ -280,6 +279,7 @@ async fn objects_that_older_programs_misread_wait_for_finalizing() {
     let pair = KeyPair::generate().unwrap();
     let certificate = CertificateParams::default().self_signed(&pair).unwrap();
     let objects = [
+        secret(4096),
         secret(4097),
         json!({
             "ObjectType": 1, "SecretDataType": 1, "KeyFormatType": 1,
@@ -290,16 +290,8 @@ async fn objects_that_older_programs_misread_wait_for_finalizing() {
             "Material": STANDARD.encode(pair.serialize_der()),
         }),
     ];
-    for (version, outcome) in [
-        (StoreVersion::V2, Err("FeatureNotSupported")),
-        (StoreVersion::V3, Ok(())),
-    ] {
-        let finalized = records.setting_marker(Marker::Finalized(version));
-        records.commit(finalized.unwrap()).await.unwrap();
-        register(&secret(4096)).await.unwrap();
-        for object in &objects {
-            assert_eq!(register(object).await, outcome, "{}", object["ObjectType"]);
-        }
+    for object in &objects {
+        assert_eq!(register(object).await, Ok(()), "{}", object["ObjectType"]);
     }
 }
 
