@@ -28,7 +28,6 @@ use strongroom_key_protocol::key::{
     Attributes, MaterialId, Origin, Spec, State, TokenHeader, Usage, Wrapping,
 };
 use strongroom_key_protocol::scheme::WrappingScheme;
-use strongroom_store::StoreVersion;
 
 use crate::turns;
 
@@ -205,7 +204,6 @@ impl Operation for ImportKeyMaterial {
         require_fitting(key, input)?;
         let description = input.key_material_description.as_ref();
         let description = description.map(|text| text.as_str().to_owned());
-        require_storable(core, description.as_deref())?;
         let expires = expiry(input, core.later_time())?;
         material::import_turn(core, key.record.spec).await?;
         let _making = core.making_token();
@@ -228,17 +226,6 @@ impl Operation for ImportKeyMaterial {
         request.commit(changes).await?;
         Ok(answer)
     }
-}
-
-/// Refuses an imported transit key or its material, by its description, while an older program,
-/// which cannot use it, can run.
-pub(super) fn require_storable(core: &Core, description: Option<&str>) -> Result<(), Failure> {
-    if !description.is_some_and(|text| text.starts_with(transit::MATERIAL_DESCRIPTION)) {
-        return Ok(());
-    }
-    let refusal = |message: String| refuse_with(KmsException::UnsupportedOperation, message);
-    core.records
-        .require_version(StoreVersion::V3, "Importing a transit key", refusal)
 }
 
 /// Refuses request members that are invalid for the key, or that contradict each other.

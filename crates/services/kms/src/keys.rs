@@ -29,7 +29,7 @@ use strongroom_core::storage::scan;
 use strongroom_store::{Cursor, Expect, Table};
 
 use super::key_stores::{self, NewKey};
-use super::{imports, policies, tags};
+use super::{policies, tags};
 use crate::paging;
 
 /// The list ID that ties a paging marker to this list.
@@ -101,9 +101,6 @@ impl Operation for CreateKey {
     async fn run(request: Authorized<'_, Self>) -> Result<CreateKeyResponse, Failure> {
         let input = request.input();
         let mut record = blank_record(&request)?;
-        if record.origin == KeyOrigin::External {
-            imports::require_storable(request.core(), Some(&record.description))?;
-        }
         let chosen = request.call().chosen_key();
         if let Some(chosen) = chosen {
             chosen.describe(request.core(), &mut record)?;

@@ -14,7 +14,6 @@ use strongroom_core::keys::material;
 use strongroom_core::keys::rotation::rotate;
 use strongroom_core::storage::key::{Key, USABLE};
 use strongroom_core::storage::records::{Record, RotationKind};
-use strongroom_store::StoreVersion;
 
 use crate::{key_stores, turns};
 
@@ -26,11 +25,6 @@ pub(crate) async fn add_version<O: Operation>(
     mut request: Authorized<'_, O>,
 ) -> Result<RotateKeyOnDemandResponse, Failure> {
     let core = request.call().core;
-    core.records.require_version(
-        StoreVersion::V4,
-        "Rotating a key that signs or computes HMACs",
-        unsupported,
-    )?;
     require_rotatable(request.key()?)?;
     let spec = request.key()?.record.spec;
     turns::to_generate(&mut request, spec).await?;

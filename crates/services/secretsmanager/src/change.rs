@@ -16,7 +16,7 @@ use strongroom_core::unsealed::Core;
 use super::draft::Draft;
 use super::queries::SecretQueries;
 use super::rules::{existing, limit_exceeded};
-use super::{deleted_versions, replication, retention, versions};
+use super::{replication, retention, versions};
 
 /// Locks a secret and its replicas in other Regions, by account and name.
 const SECRET_LOCK: LockClass = LockClass("secretsmanager:secret");
@@ -62,7 +62,6 @@ pub(super) async fn save<O: Operation>(
         retention::make_room(core, &mut draft.record);
     }
     versions::check_limits(&draft.record)?;
-    deleted_versions::require_storable(&core.records, &draft.record)?;
     replication::prepare(request.call(), &mut draft).await?;
     if draft.record.to_bytes().len() > RECORD_BYTES_MAX {
         return Err(limit_exceeded(text::METADATA_TOO_LARGE));

@@ -1,13 +1,8 @@
 //! The versions that Vault clients have deleted, which no API reads until they are undeleted.
 
-use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
-use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::CURRENT;
-use strongroom_store::StoreVersion;
-
-use super::rules::invalid_request;
 
 /// The message for a call that needs a deleted version.
 pub(super) const DELETED: &str =
@@ -57,15 +52,6 @@ pub(super) fn rescue(record: &mut SecretRecord) {
 pub(super) fn are_all_deleted(record: &SecretRecord) -> bool {
     let is_left = |version: &VersionRecord| version.number.is_some() && version.deleted.is_none();
     has_deleted(record) && !record.versions.iter().any(is_left)
-}
-
-/// Refuses a record with deleted versions while an older program, which would serve them, can run.
-pub(super) fn require_storable(records: &Repository, record: &SecretRecord) -> Result<(), Failure> {
-    if !has_deleted(record) {
-        return Ok(());
-    }
-    let feature = "Deleting versions, or writing a deleted secret again,";
-    records.require_version(StoreVersion::V3, feature, invalid_request)
 }
 
 /// Undeletes the current version, or else the newest, if no other is left, so that the secret has a

@@ -228,11 +228,6 @@ impl SavedSecret {
             .sort_by_key(|version| (version.created, version.number));
         draft.record.changed = core.env.clock.now().into();
         draft.changes = draft.changes.with_key_material();
-        deleted_versions::require_storable(&core.records, &draft.record)?;
-        retention::require_storable(&core.records, draft.old.as_deref(), &draft.record)?;
-        if draft.record.custom_metadata.is_some() {
-            super::vault_metadata::require_storable(&core.records)?;
-        }
         save_for_timer(core, draft).await
     }
 }

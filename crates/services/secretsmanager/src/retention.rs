@@ -14,10 +14,8 @@ use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::secrets::{Retention, SecretRecord, VersionRecord};
 use strongroom_core::storage::records::{Stored, TagRecord};
-use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{PREVIOUS, Secret};
 use strongroom_core::unsealed::Core;
-use strongroom_store::StoreVersion;
 
 use super::rules::{TAGS_MAX, invalid_parameter, invalid_request, require_unreplicated};
 use super::vault_settings::{MAX_VERSIONS_TAG, NEWEST, is_valid_limit, max_versions, value_of};
@@ -65,8 +63,7 @@ pub(super) fn settle(
         true => None,
         false => record.retention.max(old.and_then(|old| of(&old.record))),
     };
-    authorize(call, old, record)?;
-    require_storable(&call.core.records, old, record)
+    authorize(call, old, record)
 }
 
 /// Destroys the versions that a new one displaces.
@@ -100,21 +97,6 @@ pub(super) fn require_honoured(
         )),
         _ => Ok(()),
     }
-}
-
-/// Refuses to begin keeping versions without the tag while an older program, which would delete
-/// them, can run.
-pub(super) fn require_storable(
-    records: &Repository,
-    old: Option<&Secret>,
-    record: &SecretRecord,
-) -> Result<(), Failure> {
-    let lacks_tag = |record: &SecretRecord| keeps_versions(record) && !has_tag(record);
-    if !lacks_tag(record) || old.is_some_and(|old| lacks_tag(&old.record)) {
-        return Ok(());
-    }
-    let feature = "Removing the tag strongroom:keep-versions, or limiting the versions of a secret without it,";
-    records.require_version(StoreVersion::V4, feature, invalid_request)
 }
 
 /// Lets a promoted replica of another account, which has its own tags, keep what its primary kept.

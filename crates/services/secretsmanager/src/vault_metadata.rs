@@ -12,12 +12,10 @@ use strongroom_core::failure::Failure;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::records::TagRecord;
 use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::repository::Repository;
-use strongroom_store::StoreVersion;
 
 use super::change::lock;
 use super::deleted_versions::is_removed;
-use super::rules::{invalid_parameter, invalid_request, not_found, require_manageable};
+use super::rules::{invalid_parameter, not_found, require_manageable};
 use super::tags::{self, TagResource};
 use super::vault_settings::{DROP_OLDEST, NEWEST};
 use super::versions::KEEP_VERSIONS_TAG;
@@ -79,11 +77,6 @@ pub(super) fn begin(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Fa
     set_custom(call, record)
 }
 
-/// Refuses custom metadata while an older program, which would drop it, can run.
-pub(super) fn require_storable(records: &Repository) -> Result<(), Failure> {
-    records.require_version(StoreVersion::V4, "custom_metadata", invalid_request)
-}
-
 fn set_custom(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Failure> {
     let members = match member(call, CUSTOM_METADATA) {
         None => return Ok(()),
@@ -118,7 +111,6 @@ fn set_custom(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Failure>
         return Err(invalid_custom());
     }
     if !all.is_empty() {
-        require_storable(&call.core.records)?;
         let pairs = all.into_iter().map(|(key, value)| TagRecord { key, value });
         record.custom_metadata = Some(pairs.collect());
     }

@@ -16,7 +16,7 @@ use strongroom_core::request;
 use strongroom_core::storage::records::{Millis, records};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::threads::locks::LockClass;
-use strongroom_store::{Expect, Name, StoreVersion, Table};
+use strongroom_store::{Expect, Name, Table};
 
 use crate::client::{Client, STS, object};
 use crate::error::Error;
@@ -58,8 +58,6 @@ impl Operation for RevokeSession {
         let session = &session
             .ok_or_else(|| invalid(NO_SESSION.to_owned()))?
             .record;
-        core.records
-            .require_version(StoreVersion::V3, "Revoking a token", invalid)?;
         let list = list_of(&call.caller);
         let _guard = core.locks.write(LIST_LOCK, &list).await;
         let (expect, mut record) = match core.records.read(&store_name(&list))? {

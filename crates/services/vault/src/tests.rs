@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 use strongroom_aws::sigv4::{BearerScope, BearerToken};
 use strongroom_core::call::Source;
 use strongroom_service_iam as iam;
-use strongroom_store::{Marker, StoreVersion};
 use strongroom_workbench::causes::CAUSES;
 
 use crate::{Error, Logins, Request, answer, refuse};
@@ -54,13 +53,6 @@ impl Program {
             access_key_id: id.to_owned(),
             token: token.expose().clone(),
         }
-    }
-
-    /// Finalizes the upgrade to `version`. A new bench has version 1.
-    async fn finalize(&self, version: StoreVersion) {
-        let records = &self.bench.core.records;
-        let changes = records.setting_marker(Marker::Finalized(version)).unwrap();
-        records.commit(changes).await.unwrap();
     }
 
     /// Returns the status and the body of the response.

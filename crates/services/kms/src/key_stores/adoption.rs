@@ -10,7 +10,6 @@ use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::slot::split_destroyable;
 use strongroom_key_protocol::status::SealKind;
-use strongroom_store::StoreVersion;
 use strongroom_token_api::refusal::Code;
 use strongroom_token_api::seal::Wrapped;
 
@@ -24,13 +23,6 @@ pub(super) async fn adopt(
     id: &str,
     record: &mut KeyRecord,
 ) -> Result<TokenKey, Failure> {
-    if core.records.version()? < StoreVersion::V2 {
-        return Err(refuse_with(
-            KmsException::UnsupportedOperation,
-            "The previous release cannot manage an adopted key. Ask the operator to run \
-             `strongroom upgrade finalize`.",
-        ));
-    }
     if core.records.is_external_key_in_use(&store.name, id)? {
         return Err(refuse_with(
             KmsException::XksKeyAlreadyInUse,

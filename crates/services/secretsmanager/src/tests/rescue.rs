@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::records::secrets::DeletionRecord;
-use strongroom_store::{Marker, StoreVersion};
+use strongroom_core::storage::repository::Changes;
 use strongroom_workbench::DAY;
 
 use super::{describe, put, read, stored_values};
@@ -26,8 +26,7 @@ async fn with_stored(earlier: [Option<i64>; 2]) -> Bench {
         version.deleted = earlier.map(|earlier| Millis(requested.0 - earlier));
     }
     crate::versions::destroy(&mut record, |_, version| version.deleted.is_none());
-    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V3));
-    let changes = records.change_secret(finalized.unwrap(), Some(&secret), Some(&record));
+    let changes = records.change_secret(Changes::default(), Some(&secret), Some(&record));
     records.commit(changes.unwrap()).await.unwrap();
     bench
 }

@@ -5,7 +5,7 @@ use strongroom_core::identity::Caller;
 use strongroom_core::storage::records::secrets::{Retention, SecretRecord, VersionRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
-use strongroom_store::{Expect, Marker, StoreVersion};
+use strongroom_store::Expect;
 use strongroom_workbench::DAY;
 
 use super::{HOME, allow, describe, put};
@@ -28,12 +28,6 @@ const CHANGES: [Change; 7] = [
     (LIMIT, Some("0")),
     (LIMIT, None),
 ];
-
-async fn finalize(bench: &Bench, version: StoreVersion) {
-    let records = &bench.core.records;
-    let changes = records.setting_marker(Marker::Finalized(version)).unwrap();
-    records.commit(changes).await.unwrap();
-}
 
 async fn change(
     bench: &Bench,
@@ -70,7 +64,6 @@ fn kept(record: &SecretRecord) -> u32 {
 #[tokio::test]
 async fn only_a_destroyer_who_sets_a_tag_makes_a_secret_keep_fewer_versions() {
     let bench = Bench::new().await;
-    finalize(&bench, StoreVersion::V4).await;
     let tagging = ["secretsmanager:TagResource", "secretsmanager:UntagResource"].map(allow);
     let (root, tagger) = (
         bench.root(),
@@ -115,7 +108,6 @@ async fn only_a_destroyer_who_sets_a_tag_makes_a_secret_keep_fewer_versions() {
 #[tokio::test]
 async fn a_history_outlasts_its_tags_and_reaches_a_replica_that_is_then_promoted() {
     let bench = Bench::new().await;
-    finalize(&bench, StoreVersion::V4).await;
     let root = bench.root();
     bench.create_secret("s", "first").await;
     change(&bench, &root, "s", (LIMIT, Some("500")))
@@ -158,36 +150,8 @@ async fn a_history_outlasts_its_tags_and_reaches_a_replica_that_is_then_promoted
 }
 
 #[tokio::test]
-async fn a_secret_keeps_its_tag_while_an_older_program_could_delete_its_versions() {
-    let bench = Bench::new().await;
-    finalize(&bench, StoreVersion::V3).await;
-    let root = bench.root();
-    for name in ["kept", "plain"] {
-        bench.create_secret(name, "first").await;
-    }
-    change(&bench, &root, "kept", (KEEP, Some("true")))
-        .await
-        .unwrap();
-    for step in [(LIMIT, Some("500")), (LIMIT, None)] {
-        change(&bench, &root, "kept", step).await.unwrap();
-        assert_eq!(stored(&bench, HOME, "kept").retention, None);
-    }
-    let waiting = [("kept", (KEEP, None)), ("plain", (LIMIT, Some("500")))];
-    for (name, step) in waiting {
-        let result = change(&bench, &root, name, step).await;
-        assert_eq!(result, Err("InvalidRequestException"));
-    }
-    finalize(&bench, StoreVersion::V4).await;
-    for (name, step) in waiting {
-        change(&bench, &root, name, step).await.unwrap();
-    }
-    assert_eq!(kept(&stored(&bench, HOME, "kept")), u32::MAX);
-}
-
-#[tokio::test]
 async fn a_setting_that_would_not_be_honoured_is_refused() {
     let bench = Bench::new().await;
-    finalize(&bench, StoreVersion::V4).await;
     bench.create_secret("s", "first").await;
     let limit = |value: &str| json!({"Key": LIMIT, "Value": value});
     let malformed = ["5000", "1001", "-1", "ten", ""];

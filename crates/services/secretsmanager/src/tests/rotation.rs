@@ -10,7 +10,7 @@ use strongroom_core::request;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
 use strongroom_http_client::Endpoint;
-use strongroom_store::{Expect, Marker, Name, StoreVersion, Table};
+use strongroom_store::{Expect, Name, Table};
 use strongroom_workbench::{DAY, unreadable_record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -341,8 +341,7 @@ async fn a_test_copies_no_deleted_version() {
     let secret = records.secret_with_arn(&arn).unwrap().unwrap();
     let mut record = secret.record.clone();
     record.versions[0].deleted = Some(record.created);
-    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V3));
-    let changes = records.change_secret(finalized.unwrap(), Some(&secret), Some(&record));
+    let changes = records.change_secret(Changes::default(), Some(&secret), Some(&record));
     records.commit(changes.unwrap()).await.unwrap();
     let input =
         json!({"SecretId": "s", "RotationLambdaARN": function.arn, "RotateImmediately": false});
@@ -356,9 +355,6 @@ async fn a_test_copies_no_deleted_version() {
 async fn the_copy_of_a_test_does_not_outlive_its_version() {
     let (bench, function) = rotating(json!({"RotateImmediately": false})).await;
     let _invocation = function.expect(&bench, "testSecret").await;
-    let records = &bench.core.records;
-    let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V3));
-    records.commit(finalized.unwrap()).await.unwrap();
     let input = json!({"SecretId": "s", "SecretString": "two"});
     bench.secrets("PutSecretValue", input).await.unwrap();
     assert_eq!(read(&bench, "AWSPENDING").await.unwrap(), "one");

@@ -5,7 +5,7 @@ use strongroom_core::storage::records::secrets::VersionRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_service_secretsmanager::KEEP_VERSIONS_TAG;
-use strongroom_store::{Expect, StoreVersion};
+use strongroom_store::Expect;
 
 use super::Program;
 
@@ -84,7 +84,6 @@ async fn a_path_that_keeps_its_versions_warns_and_drops_nothing_until_it_gets_a_
 async fn each_remedy_for_a_full_path_makes_room() {
     for remedy in ["max_versions", "destroy", "newest"] {
         let client = Program::new("secretsmanager:*").await;
-        client.finalize(StoreVersion::V4).await;
         write(&client).await;
         tag(&client, "true").await;
         fill(&client, 1000).await;
@@ -115,7 +114,6 @@ async fn no_way_to_end_a_limit_leaves_only_the_hundred_versions_of_secrets_manag
         ("DELETE db/metadata/a", Value::Null),
     ] {
         let client = Program::new("secretsmanager:*").await;
-        client.finalize(StoreVersion::V4).await;
         client.bench.create_secret("db/a", "{}").await;
         let limit = json!({"max_versions": 500});
         client.post("db/metadata/a", limit).await.unwrap();

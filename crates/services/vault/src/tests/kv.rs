@@ -1,7 +1,6 @@
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerScope;
 use strongroom_service_iam as iam;
-use strongroom_store::StoreVersion;
 
 use super::Program;
 
@@ -126,7 +125,6 @@ async fn what_is_not_supported_is_refused() {
 #[tokio::test]
 async fn a_deleted_version_is_hidden_in_both_apis_until_it_is_undeleted() {
     let client = Program::new("secretsmanager:*").await;
-    client.finalize(StoreVersion::V3).await;
     for number in 1..=3 {
         let body = json!({"data": {"n": number}});
         client.post("db/data/a", body).await.unwrap();
@@ -176,21 +174,12 @@ async fn a_deleted_version_is_hidden_in_both_apis_until_it_is_undeleted() {
 }
 
 #[tokio::test]
-async fn no_version_is_deleted_while_an_older_program_could_serve_it() {
+async fn writing_a_removed_path_again_revives_no_version() {
     let client = Program::new("secretsmanager:*").await;
-    client.finalize(StoreVersion::V2).await;
     let body = json!({"data": {}});
     client.post("db/data/a", body.clone()).await.unwrap();
-    let (status, refusal) = client.exchange("DELETE db/data/a", Value::Null).await;
-    assert_eq!(status, 412);
-    assert!(
-        refusal.to_string().contains("upgrade finalize"),
-        "{refusal}"
-    );
     let removed = client.send("DELETE db/metadata/a", Value::Null).await;
     removed.unwrap();
-    assert_eq!(client.post("db/data/a", body.clone()).await, Err(412));
-    client.finalize(StoreVersion::V3).await;
     client.post("db/data/a", body).await.unwrap();
     assert_eq!(client.get("db/data/a?version=1").await, Err(404));
 }
@@ -198,7 +187,6 @@ async fn no_version_is_deleted_while_an_older_program_could_serve_it() {
 #[tokio::test]
 async fn secrets_manager_neither_revives_nor_selects_a_deleted_version() {
     let client = Program::new("secretsmanager:*").await;
-    client.finalize(StoreVersion::V3).await;
     let call = async |region: &str, operation: &str, mut input: Value| {
         input["SecretId"] = "db/a".into();
         let (bench, root) = (&client.bench, client.bench.root());

@@ -1,6 +1,5 @@
 use serde_json::{Value, json};
 use strongroom_aws::sigv4::BearerScope;
-use strongroom_store::StoreVersion;
 
 use super::Program;
 
@@ -73,7 +72,6 @@ async fn a_kv_mount_may_be_called_transit() {
 #[tokio::test]
 async fn deleting_a_secret_never_deletes_the_key_with_its_path() {
     let client = Program::new("*").await;
-    client.finalize(StoreVersion::V3).await;
     for (path, body) in [
         ("transit/data/keys/db", json!({"data": {}})),
         ("transit/keys/db", Value::Null),

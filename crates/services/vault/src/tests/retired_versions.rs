@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
-use strongroom_store::StoreVersion;
 
 use super::Program;
 
@@ -11,7 +10,6 @@ const RETIRED: Option<&str> = Some("KMSInvalidStateException");
 
 async fn with_key(kind: &str) -> Program {
     let client = Program::new("kms:*").await;
-    client.finalize(StoreVersion::V4).await;
     let created = client.post("transit/keys/k", json!({ "type": kind }));
     created.await.unwrap();
     client

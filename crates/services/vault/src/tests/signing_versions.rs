@@ -1,7 +1,6 @@
 //! The versions of keys that sign or compute HMACs.
 
 use serde_json::{Value, json};
-use strongroom_store::StoreVersion;
 
 use super::Program;
 
@@ -15,7 +14,6 @@ const KINDS: [(&str, &str, &str); 3] = [
 
 async fn with_key(kind: &str) -> Program {
     let client = Program::new("kms:*").await;
-    client.finalize(StoreVersion::V4).await;
     client
         .post("transit/keys/k", json!({ "type": kind }))
         .await
@@ -96,35 +94,4 @@ async fn in_the_api_of_kms_the_key_never_changes() {
     let keys = &rotate(&client).await.unwrap()["keys"];
     assert_ne!(keys["1"]["public_key"], keys["2"]["public_key"]);
     assert_eq!(observe().await, before);
-}
-
-#[tokio::test]
-async fn nothing_that_an_older_program_would_misread_is_stored_before_finalizing() {
-    let client = Program::new("*").await;
-    client.finalize(StoreVersion::V3).await;
-    client
-        .post("transit/keys/k", json!({"type": "hmac"}))
-        .await
-        .unwrap();
-    client
-        .post("db/data/old", json!({"data": {}}))
-        .await
-        .unwrap();
-    let custom = json!({"custom_metadata": {"a": "b"}});
-    let requests = [
-        ("POST transit/keys/k/rotate", Value::Null),
-        ("POST db/metadata/old", custom.clone()),
-        ("POST db/metadata/new", custom),
-    ];
-    for (line, body) in requests.clone() {
-        let (_, response) = client.exchange(line, body).await;
-        assert!(
-            response.to_string().contains("upgrade finalize"),
-            "{response}"
-        );
-    }
-    client.finalize(StoreVersion::V4).await;
-    for (line, body) in requests {
-        client.send(line, body).await.unwrap();
-    }
 }

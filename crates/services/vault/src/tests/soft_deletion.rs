@@ -2,14 +2,12 @@
 
 use serde_json::{Value, json};
 use strongroom_service_secretsmanager::timers::run_due;
-use strongroom_store::StoreVersion;
 use strongroom_workbench::DAY;
 
 use super::Program;
 
 async fn with_deleted_path() -> Program {
     let client = Program::new("secretsmanager:*").await;
-    client.finalize(StoreVersion::V3).await;
     let body = json!({"data": {"n": 1}});
     client.post("db/data/a", body).await.unwrap();
     client.send("DELETE db/data/a", Value::Null).await.unwrap();

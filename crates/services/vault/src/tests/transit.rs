@@ -8,7 +8,6 @@ use strongroom_aws::transit::{DERIVED_TAG, MIN_DECRYPTION_VERSION_TAG, alias};
 use strongroom_core::access::resolve::{self, Naming, Reference};
 use strongroom_core::storage::repository::Changes;
 use strongroom_service_kms::transit::PLAINTEXT_BYTES_MAX;
-use strongroom_store::StoreVersion;
 use strongroom_workbench::DAY;
 
 use super::Program;
@@ -120,37 +119,6 @@ async fn a_rotation_under_a_wrong_clock_renumbers_no_version() {
     let third = encrypt(&client, b"third").await.unwrap();
     assert_eq!(decrypt(&client, 3, &third).await, Ok(b"third".to_vec()));
     assert_eq!(decrypt(&client, 2, &second).await, Err(400));
-}
-
-#[tokio::test]
-async fn no_transit_key_is_imported_while_an_older_program_could_lead() {
-    let client = Program::new("kms:*").await;
-    let input = json!({"Origin": "EXTERNAL"});
-    let created = client.bench.call("CreateKey", &input).await.unwrap();
-    let input = json!({
-        "KeyId": created["KeyMetadata"]["KeyId"],
-        "ImportToken": "AAAA",
-        "EncryptedKeyMaterial": "AAAA",
-        "ExpirationModel": "KEY_MATERIAL_DOES_NOT_EXPIRE",
-        "KeyMaterialDescription": "Vault transit version 1",
-    });
-    for (version, waits) in [(StoreVersion::V2, true), (StoreVersion::V3, false)] {
-        client.finalize(version).await;
-        let call = client
-            .bench
-            .call_in("us-east-1", "ImportKeyMaterial", &input);
-        let message = call.await.unwrap_err().message.unwrap_or_default();
-        assert_eq!(message.contains("upgrade finalize"), waits, "{message}");
-        // `key import-transit` begins with this call, and must leave no empty key behind.
-        let key =
-            json!({"Origin": "EXTERNAL", "Description": "Vault transit versions from transit/k"});
-        let created = client.bench.call_in("us-east-1", "CreateKey", &key).await;
-        let message = created.err().and_then(|error| error.message);
-        assert_eq!(
-            message.map(|text| text.contains("upgrade finalize")),
-            waits.then_some(true)
-        );
-    }
 }
 
 #[tokio::test]

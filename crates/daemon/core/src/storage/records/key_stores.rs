@@ -166,7 +166,7 @@ pub struct TokenKey {
     /// The DER SubjectPublicKeyInfo of a signing key; empty for a symmetric key.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub public_key: Vec<u8>,
-    /// The XksKeyId under which an existing key was adopted. It needs stored version 2.
+    /// The XksKeyId under which an existing key was adopted.
     #[n(2)]
     pub offer: Option<String>,
 }
