@@ -192,7 +192,7 @@ def test_the_old_program_refuses_a_server_that_the_new_one_restored(server: Node
     check_folder_is_refused(copy)
     switch(copy, NEW)
     copy.command("resume", "--yes")
-    assert upgrade_state(copy) == (1, "ready")
+    assert upgrade_state(copy) == (4, "ready")
     copy.stop()
     check_folder_is_refused(copy)
     switch(copy, NEW)

@@ -18,7 +18,7 @@ use strongroom_core::unsealed::Core;
 use strongroom_core::unsealed::provider_keys::key_set_name;
 use strongroom_core::unsealed::removed_providers;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::{Expect, StoreVersion};
+use strongroom_store::Expect;
 
 pub use strongroom_core::unsealed::added_providers::ListedProvider;
 
@@ -87,12 +87,6 @@ struct Turn(tokio::sync::Mutex<()>);
 
 /// Stores the provider, or renews it. Call it on the leader.
 pub(super) async fn add(core: &Core, new: NewProvider) -> Result<Trusted, Unchanged> {
-    // An older program would lock the provider's workloads out.
-    if core.records.version()? < StoreVersion::V4 {
-        return Err(refuse(
-            "adding a provider needs a finalized upgrade; run `strongroom upgrade finalize`",
-        ));
-    }
     core.check_reserve()?;
     let turn = core.extensions.get::<Turn>();
     let _turn = turn.0.lock().await;

@@ -17,7 +17,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
-use strongroom_store::{Expect, StoreVersion};
+use strongroom_store::Expect;
 
 use super::ids::{self, IdKind};
 use super::pagination::{Order, Paging};
@@ -44,8 +44,6 @@ const LEGACY_HSM_TYPE: &str = "hsm1.medium";
 /// AWS CloudHSM API, BackupRetentionPolicy.
 const RETENTION_DAYS_DEFAULT: u16 = 90;
 const RETENTION_DAYS: std::ops::RangeInclusive<u16> = 7..=379;
-const FIPS_NEEDS_UPGRADE: &str = "The previous release cannot enforce the FIPS mode. Ask an \
-    operator to run `strongroom upgrade finalize`, or use the mode NON_FIPS.";
 const FILTERS: &[&str] = &["clusterIds", "vpcIds", "states"];
 
 /// AWS CloudHSM API, CreateCluster. A source backup is restored after the call returns.
@@ -92,9 +90,6 @@ impl Operation for CreateCluster {
         };
         let original = source.as_ref().map(|source| source.record.cluster.clone());
         let record = new_cluster(call, input, source.map(|source| source.record));
-        if record.enforces_fips.is_some() && call.core.records.version()? < StoreVersion::V2 {
-            return Err(invalid(FIPS_NEEDS_UPGRADE).into());
-        }
         let label = match original {
             Some(original) => labels::inherit(&call.core.records, &record.id, &original)?,
             None => Changes::default(),

@@ -4,7 +4,6 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::ArgGroup;
-use strongroom_admin::socket::StatusAnswer;
 use strongroom_base::{Env, Secret, hex};
 use strongroom_commands::Masking;
 use strongroom_crypto::exchange::Recipient;
@@ -12,7 +11,6 @@ use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::PURPOSE_SHARE;
 use strongroom_key_protocol::slot::{SLOTS_MAX, SlotChange, SlotInfo};
 use strongroom_key_protocol::status::SealKind;
-use strongroom_store::StoreVersion;
 use strongroom_tpm::Pcrs;
 
 use super::{Uncertain, apply, open_server, parse_name};
@@ -78,7 +76,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         return Err(Code::SlotsFull.to_string().into());
     }
     let hardware = server.unseal_sources()?.hardware;
-    let key_owner = arguments.key_file_owner(&status)?;
+    let key_owner = arguments.key_file_owner()?;
     let mut prover = Prover::ask(server, &slots, arguments.secret_file.as_deref())?;
     let kind = arguments.kind();
     let data = server.data()?;
@@ -183,7 +181,7 @@ impl Arguments {
     }
 
     /// Returns the owner of the new slot's key file, if a tamper alarm is to destroy the slot.
-    fn key_file_owner(&self, status: &StatusAnswer) -> Result<Option<Owner>, BoxError> {
+    fn key_file_owner(&self) -> Result<Option<Owner>, BoxError> {
         let is_unattended = self.kind().is_hardware() && !self.ask_pin;
         let Some(path) = self.server.config().filter(|_| is_unattended) else {
             return Ok(None);
@@ -191,19 +189,6 @@ impl Arguments {
         let Config { data, tamper, .. } = config::read(path)?;
         if !tamper.is_some_and(|tamper| tamper.destroy_slots) {
             return Ok(None);
-        }
-        // The server cannot check this: a leader of the previous release accepts any bytes.
-        if status
-            .upgrade
-            .as_ref()
-            .is_none_or(|it| it.store_version < StoreVersion::V2 as u8)
-        {
-            return Err(format!(
-                "the previous release cannot use a slot that is added with [tamper] \
-                 destroy_slots; run `{}` first",
-                self.server.command("upgrade finalize")
-            )
-            .into());
         }
         Ok(Some(Owner::of_server(path, &data)))
     }

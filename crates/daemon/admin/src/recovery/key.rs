@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use minicbor::{Decode, Encode};
-use strongroom_aws::error::KmsException;
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
-use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::failure::Failure;
 use strongroom_core::keys::multi_region::{related, replicate};
 use strongroom_core::storage::key::{Key, KeyName, wire_state};
 use strongroom_core::storage::records::key_stores::BackingKey;
@@ -23,7 +22,7 @@ use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_certificates::acm_pca::authority_of_key;
 use strongroom_service_s3::dependents::remember_recovered_key;
-use strongroom_store::{Cursor, Expect, StoreVersion, Table};
+use strongroom_store::{Cursor, Expect, Table};
 
 /// Locks a key ID, so that two Regions cannot both recover a primary.
 const RECOVERY_LOCK: LockClass = LockClass("operators:key-recovery");
@@ -303,10 +302,6 @@ fn put(
     expect: Expect,
     record: &KeyRecord,
 ) -> Result<Changes, Failure> {
-    if record.used_materials().count() > record.permanent_materials().count() {
-        let refuse = |text: String| refuse_with(KmsException::UnsupportedOperation, text);
-        records.require_version(StoreVersion::V4, "A rotated signing or HMAC key", refuse)?;
-    }
     let owner = MaterialOwnerRecord {
         account: record.account,
         key: record.id.clone(),

@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use minicbor::{Decode, Encode};
 use strongroom_crypto::digest::sha256;
-use strongroom_store::{Expect, StoreVersion, folder_of, read_file, replace_file};
+use strongroom_store::{Expect, folder_of, read_file, replace_file};
 
 use super::{Core, Machine};
 use crate::audit::log::AuditLog;
@@ -128,14 +128,12 @@ impl Core {
     /// standby may now begin to serve.
     pub async fn take_reports(&self, reports: &[(u64, UseReport)]) -> Result<bool, Failure> {
         let (now, own) = (Millis::from(self.env.clock.now()), self.standby_id());
-        // Before that version, a program that ignores reports can take over.
-        let is_finalized = self.records.version()? >= StoreVersion::V4;
         let mut has_admitted = false;
         for (_, report) in reports {
             report.note(self);
         }
         self.update_standbys(|standbys| {
-            for (number, report) in reports.iter().filter(|_| is_finalized) {
+            for (number, report) in reports {
                 has_admitted |= enter(standbys, *number, report, now);
             }
             // This server was that standby until its promotion.

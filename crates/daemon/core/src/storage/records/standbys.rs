@@ -1,6 +1,4 @@
 //! The standbys that have answered calls, and whose audit logs this server lacks.
-//!
-//! A standby is listed only from stored version 4 on, because earlier programs ignore its uses.
 
 use std::time::Duration;
 
