@@ -74,11 +74,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
             )
             .into());
         }
-        "migrating" => {
-            let show = arguments.server.command("status");
-            let text = "the server is unsealed, but has not migrated its store yet";
-            return Err(format!("{text}; `{show}` shows the next step").into());
-        }
         "opening" => {
             let show = arguments.server.command("status");
             let text = "the server is unsealed, but has not opened its store yet";

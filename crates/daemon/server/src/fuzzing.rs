@@ -26,7 +26,7 @@ use strongroom_service_cloudwatch as cloudwatch;
 use strongroom_service_iam as iam;
 use strongroom_service_s3 as s3;
 use strongroom_service_secretsmanager as secretsmanager;
-use strongroom_store::{Engine, Folder, Kind, Marker, StoreVersion};
+use strongroom_store::{Engine, Folder, Kind};
 
 use crate::protocol::{self, Reply, Request};
 use crate::services::CATALOG;

@@ -52,7 +52,7 @@ impl Operation for GetAccountAuthorizationDetails {
         };
         let mut details = Details::default();
         for item in page.items {
-            details.add(call, item, &profiles).await?;
+            details.add(call, item, &profiles)?;
         }
         Ok(GetAccountAuthorizationDetailsResponse {
             is_truncated: Some(BooleanType(page.marker.is_some())),

@@ -579,10 +579,9 @@ async fn open(
     };
     let (keys, audit) = (key_process.clone(), Arc::clone(audit));
     let core = Core::open(catalog, env, settings, store, keys, audit, Arc::default());
-    core.records.index_grantees().await.unwrap();
     // A server that answers calls never has an older version.
-    if core.records.version().unwrap() < StoreVersion::V4 {
-        let marker = Marker::Finalized(StoreVersion::V4);
+    if core.records.version().unwrap() < StoreVersion::OLDEST_SERVED {
+        let marker = Marker::Finalized(StoreVersion::OLDEST_SERVED);
         let changes = core.records.setting_marker(marker).unwrap();
         core.records.commit(changes).await.unwrap();
     }

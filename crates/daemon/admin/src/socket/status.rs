@@ -18,7 +18,7 @@ use crate::upgrade::UpgradeStatus;
 #[derive(Serialize, Deserialize)]
 pub struct StatusAnswer {
     /// `open`, `opening` (unsealed, but the store cannot be read), `unanchored` (unsealed, but the store does not fit
-    /// its anchor), `behind`, `migrating`, `standby`, `sealed`, `empty`, `failed` or `restarting`.
+    /// its anchor), `behind`, `standby`, `sealed`, `empty`, `failed` or `restarting`.
     pub state: String,
     /// Each activity that this state forbids, with the reason.
     pub restrictions: BTreeMap<String, String>,

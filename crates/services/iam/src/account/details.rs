@@ -45,7 +45,7 @@ impl From<Details> for GetAccountAuthorizationDetailsResponse {
 
 impl Details {
     /// Adds an item. `profiles` are all there are, if it is a role.
-    pub(super) async fn add(
+    pub(super) fn add(
         &mut self,
         call: &Call<'_>,
         item: Item,
@@ -55,7 +55,7 @@ impl Details {
         match item {
             Item::User(user) => self.users.push(of_user(call, &user)?),
             Item::Group(group) => self.groups.push(of_group(call, &group)?),
-            Item::Role(role) => self.roles.push(of_role(call, &role, profiles).await?),
+            Item::Role(role) => self.roles.push(of_role(call, &role, profiles)?),
             Item::Policy(policy) => {
                 let versions = shown_versions(&policy);
                 let shown = described(&policy, partition);
@@ -113,11 +113,7 @@ fn of_group(call: &Call<'_>, group: &GroupRecord) -> Result<GroupDetail, Failure
     })
 }
 
-async fn of_role(
-    call: &Call<'_>,
-    role: &RoleRecord,
-    profiles: &ByRole,
-) -> Result<RoleDetail, Failure> {
+fn of_role(call: &Call<'_>, role: &RoleRecord, profiles: &ByRole) -> Result<RoleDetail, Failure> {
     let entity = &role.entity;
     let profiles = profiles.of(call, &entity.id)?;
     Ok(RoleDetail {

@@ -124,7 +124,6 @@ async fn status(server: &Server) -> StatusAnswer {
             Phase::Open if anchor.is_some() => "unanchored",
             Phase::Open if store.is_none() => "opening",
             Phase::Open if server.has_restriction(Restriction::Behind) => "behind",
-            Phase::Open if server.has_restriction(Restriction::Unmigrated) => "migrating",
             phase => phase_name(phase),
         }
         .to_owned(),
