@@ -1,8 +1,9 @@
 //! Pagination tokens that hold the position of the last item returned, so that they stay valid when
 //! that item changes. The checksum detects mistakes; it needs no key, because a token grants nothing.
 //!
-//! A token is a prefix and a position in base64url. New lists use [`issue`] and [`position`]; the
-//! other prefixes remain because clients hold tokens across upgrades.
+//! A token is four bytes of checksum and the position, in base64url. The checksum also covers the
+//! name of the list, which holds everything that the token is tied to. A token depends on no state
+//! of the server, so it is valid on every node and after a restart.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -10,15 +11,24 @@ use strongroom_crypto::digest::sha256;
 
 /// Returns the token that continues the list identified by `list` after `position`.
 pub fn issue(list: &str, position: &str) -> String {
-    encode(&checksum(list, position), position.as_bytes())
+    issue_bytes(list.as_bytes(), position.as_bytes())
 }
 
-/// Returns the position in `token`, unless the token belongs to another list.
+/// Returns the position in `token`, unless the token is malformed or belongs to another list.
 pub fn position(list: &str, token: &str) -> Option<String> {
+    String::from_utf8(position_bytes(list.as_bytes(), token)?).ok()
+}
+
+/// Like [`issue`], for a list or position that is not text.
+pub fn issue_bytes(list: &[u8], position: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode([checksum(list, position).as_slice(), position].concat())
+}
+
+/// Like [`position`], for a list or position that is not text.
+pub fn position_bytes(list: &[u8], token: &str) -> Option<Vec<u8>> {
     let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-    let (sum, position) = bytes.split_first_chunk()?;
-    let position = str::from_utf8(position).ok()?;
-    (*sum == checksum(list, position)).then(|| position.to_owned())
+    let (sum, position) = bytes.split_first_chunk::<4>()?;
+    (*sum == checksum(list, position)).then(|| position.to_vec())
 }
 
 /// Returns the token for `position` in the list that `prefix` identifies.
@@ -45,6 +55,28 @@ pub fn truncate<T>(items: &mut Vec<T>, limit: usize) -> Option<&T> {
     items.last().filter(|_| has_more)
 }
 
-fn checksum(list: &str, position: &str) -> [u8; 4] {
-    digest(&[list.as_bytes(), b"\0", position.as_bytes()])
+fn checksum(list: &[u8], position: &[u8]) -> [u8; 4] {
+    digest(&[list, b"\0", position])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{issue, issue_bytes, position, position_bytes};
+
+    #[test]
+    fn a_token_has_fixed_bytes() {
+        assert_eq!(issue("list", "item"), "QCDQ4Wl0ZW0");
+        assert_eq!(position("list", "QCDQ4Wl0ZW0").unwrap(), "item");
+    }
+
+    #[test]
+    fn only_an_unchanged_token_of_the_same_list_is_accepted() {
+        let token = issue_bytes(b"list", &[0xff, 0]);
+        assert_eq!(position_bytes(b"list", &token), Some(vec![0xff, 0]));
+        assert_eq!(position_bytes(b"other", &token), None);
+        assert_eq!(position("list", &token), None);
+        for other in ["", "A", "AAAA", &token[1..], &format!("{token}AAAA")] {
+            assert_eq!(position_bytes(b"list", other), None, "{other}");
+        }
+    }
 }
