@@ -11,6 +11,8 @@ use super::invalid;
 
 /// AWS CloudHSM API, Filters.
 const FILTERS_MAX: usize = 30;
+/// The most bytes of a position that a token holds. AWS CloudHSM API, NextToken: 256 characters.
+const POSITION_BYTES_MAX: usize = 168;
 
 /// One page of a list, and the token for the next page if there is one.
 pub(super) struct Page<T> {
@@ -19,7 +21,7 @@ pub(super) struct Page<T> {
 }
 
 /// The sort order.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Order {
     Ascending,
     Descending,
@@ -43,32 +45,35 @@ impl Paging<'_> {
         mut items: Vec<T>,
         position: impl Fn(&T) -> String,
     ) -> Result<Page<T>, Refusal> {
-        if let Some(token) = self.token.map(NextToken::as_str) {
-            let (_, after) = token.split_once(':').unwrap_or_default();
-            if token != self.token_at(after) {
-                return Err(invalid(text::INVALID_TOKEN));
-            }
+        let list = format!("{} {:?}", self.list, self.order);
+        let position = |item: &T| abbreviate(position(item));
+        if let Some(token) = self.token {
+            let after = page_tokens::position(&list, token.as_str())
+                .ok_or_else(|| invalid(text::INVALID_TOKEN))?;
             items.retain(|item| match self.order {
-                Order::Ascending => position(item).as_str() > after,
-                Order::Descending => position(item).as_str() < after,
+                Order::Ascending => position(item) > after,
+                Order::Descending => position(item) < after,
             });
         }
-        items.sort_by_cached_key(&position);
+        items.sort_by_cached_key(position);
         if self.order == Order::Descending {
             items.reverse();
         }
         let last = page_tokens::truncate(&mut items, self.limit);
-        let next = last.map(|last| self.token_at(&position(last)).into());
+        let next = last.map(|last| page_tokens::issue(&list, &position(last)).into());
         Ok(Page { items, next })
     }
+}
 
-    /// The checksum detects mistakes. It needs no key, because a token grants no access.
-    fn token_at(&self, position: &str) -> String {
-        let order = [u8::from(self.order == Order::Ascending)];
-        let sum: [u8; 4] =
-            page_tokens::digest(&[self.list.as_bytes(), &order, position.as_bytes()]);
-        format!("{}:{position}", hex::encode(&sum))
+/// Replaces the end of a long position with a digest, so that it fits in a token and stays unique.
+/// Only tag keys outside ASCII are that long.
+fn abbreviate(mut position: String) -> String {
+    if position.len() > POSITION_BYTES_MAX {
+        let digest: [u8; 8] = page_tokens::digest(&[position.as_bytes()]);
+        position.truncate(position.floor_char_boundary(POSITION_BYTES_MAX));
+        position.push_str(&hex::encode(&digest));
     }
+    position
 }
 
 /// Returns the position of a cluster or backup in order of creation.
@@ -104,4 +109,31 @@ pub(super) fn filter_matches(
     named.all(|(_, values)| {
         values.0.is_empty() || values.0.iter().any(|value| matches(value.as_str()))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{NextToken, Order, Paging};
+
+    #[test]
+    fn tokens_of_the_longest_tag_keys_fit_and_skip_nothing() {
+        let keys = ["a", "b", "c"].map(|end| "鍵".repeat(127) + end);
+        let mut seen: Vec<String> = Vec::new();
+        let mut token: Option<NextToken> = None;
+        for _ in &keys {
+            let paging = Paging {
+                list: "tags",
+                order: Order::Ascending,
+                token: token.as_ref(),
+                limit: 1,
+            };
+            let page = paging.page(keys.to_vec(), String::clone).unwrap();
+            seen.extend(page.items);
+            token = page.next;
+            assert!(token.iter().all(|token| token.as_str().len() <= 256));
+        }
+        assert!(token.is_none());
+        seen.sort();
+        assert_eq!(seen, keys);
+    }
 }
