@@ -4,8 +4,6 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_aws::error::Refusal;
 use strongroom_aws::s3::Code;
 use strongroom_aws::s3::shapes::{
@@ -22,6 +20,7 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::dependents::used_keys;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::page_tokens;
 use strongroom_core::request;
 use strongroom_core::storage::buckets::{Bucket, bucket_arn};
 use strongroom_core::storage::records::{
@@ -344,9 +343,10 @@ impl Operation for ListBuckets {
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListBucketsOutput, Failure> {
         let (input, account) = (request.input(), request.caller().account);
+        let list = format!("{account} buckets");
         let after = input.continuation_token.as_ref();
         let after = after
-            .map(|token| decode_token(token.as_str()))
+            .map(|token| decode_token(&list, token.as_str()))
             .transpose()?;
         let records = &request.core().records;
         let read =
@@ -363,10 +363,8 @@ impl Operation for ListBuckets {
         let limit = input.max_buckets.map_or(BUCKETS_MAX, |MaxBuckets(limit)| {
             usize::try_from(limit).unwrap_or(BUCKETS_MAX)
         });
-        let has_more = owned.len() > limit;
-        owned.truncate(limit);
-        let token = owned.last().filter(|_| has_more);
-        let token = token.map(|last| URL_SAFE_NO_PAD.encode(&last.name).into());
+        let last = page_tokens::truncate(&mut owned, limit);
+        let token = last.map(|last| page_tokens::issue(&list, &last.name).into());
         // S3 API, Bucket: the Region is included only if the request has a parameter.
         let has_no_parameters = *input == ListBucketsRequest::default();
         let buckets = owned.iter().map(|bucket| ApiBucket {
@@ -385,8 +383,7 @@ impl Operation for ListBuckets {
 }
 
 /// Decodes a continuation token. Fails with InvalidArgument.
-fn decode_token(token: &str) -> Result<String, Failure> {
-    let name = URL_SAFE_NO_PAD.decode(token).ok();
-    let name = name.and_then(|name| String::from_utf8(name).ok());
+fn decode_token(list: &str, token: &str) -> Result<String, Failure> {
+    let name = page_tokens::position(list, token);
     name.ok_or_else(|| refuse_with(Code::InvalidArgument, text::INVALID_CONTINUATION_TOKEN))
 }
