@@ -28,6 +28,9 @@ from stored_services import (
     wait_for_key_store,
 )
 
+# Version 0.7.0 and earlier gave these services page tokens of other formats.
+CHANGED_TOKENS = {"cloudhsmv2", "cloudwatch", "iam", "kms"}
+
 
 class Stored:
     """Unpacked data, and the clock of its servers and their clients."""
@@ -75,7 +78,11 @@ def install(data: pathlib.Path, node: Node, *, keeps_identity: bool = False) -> 
 def check_reads(api: Api, known: Json) -> None:
     check_calls(api, known["calls"])
     for listing in known["listings"]:
-        found = api.remaining_items(listing)
+        if listing["service"] in CHANGED_TOKENS:
+            request = {name: value for name, value in listing["request"].items() if name != listing["token"]}
+            found = api.remaining_items(listing | {"request": request})[-len(listing["remaining"]) :]
+        else:
+            found = api.remaining_items(listing)
         assert known_part(found, listing["remaining"]) == listing["remaining"], listing["operation"]
 
 

@@ -54,7 +54,7 @@ class Api:
         return dict(stable(getattr(connected, call["operation"])(**call["request"])))
 
     def remaining_items(self, listing: Json) -> list[Any]:
-        """Follows a listing from the token in its request to the end."""
+        """Follows a listing from the token in its request, if any, to the end."""
         request, items = listing["request"], []
         while True:
             page = self.send(listing | {"request": request})
@@ -62,7 +62,7 @@ class Api:
             token = page.get(listing["next"])
             if not token:
                 return items
-            assert token != request[listing["token"]], listing
+            assert token != request.get(listing["token"]), listing
             request = request | {listing["token"]: token}
 
     def _connect(self, service: str, region: str = REGION, caller: str = "root") -> Client:

@@ -7,27 +7,20 @@ use strongroom_aws::cloudwatch::NextToken;
 use strongroom_core::call::Call;
 use strongroom_core::page_tokens;
 
-const DIGEST_BYTES: usize = 8;
-
 /// The token that stands for a place in the answer to `asked`, which is everything of the request but the token.
 pub(super) fn token(call: &Call<'_>, asked: &[u8], place: &[u8]) -> NextToken {
-    page_tokens::encode(&digest(call, asked), place).into()
+    page_tokens::issue_bytes(&scope(call, asked), place).into()
 }
 
 /// The place that `token` stands for, unless it is none of `asked`.
 pub(super) fn place(call: &Call<'_>, asked: &[u8], token: &NextToken) -> Option<Vec<u8>> {
-    page_tokens::decode(&digest(call, asked), token.as_str())
+    page_tokens::position_bytes(&scope(call, asked), token.as_str())
 }
 
-/// Ties a token to what is asked; no secret, so a few bytes are enough.
-fn digest(call: &Call<'_>, asked: &[u8]) -> [u8; DIGEST_BYTES] {
-    page_tokens::digest(&[
-        call.op.name.as_bytes(),
-        call.caller.account.as_str().as_bytes(),
-        call.region.as_str().as_bytes(),
-        b"\0",
-        asked,
-    ])
+/// Returns everything that a token is tied to.
+fn scope(call: &Call<'_>, asked: &[u8]) -> Vec<u8> {
+    let list = format!("{} {} {} ", call.caller.account, call.region, call.op.name);
+    [list.as_bytes(), asked].concat()
 }
 
 /// A page of a list that is sorted by `K`, collected from items in any order.

@@ -25,9 +25,9 @@ const ITEMS_DEFAULT: usize = 100;
 /// How much of a key a marker holds, in bytes, besides its digest.
 const KEY_START_MAX: usize = 200;
 const DIGEST_LENGTH: usize = 16;
-/// What the markers of short lists begin with; those of records begin with [`InStore::MARK`].
+/// The ID that ties a marker to the short lists. Lists of records have [`InStore::MARK`].
 const SHORT_LIST: u8 = 0;
-/// What the markers of lists of several kinds begin with.
+/// The ID that ties a marker to the lists of several kinds.
 pub(super) const MIXED_LIST: u8 = u8::MAX;
 
 /// Part of a list, and where the rest begins if there is a rest.
@@ -111,7 +111,7 @@ impl LastKey {
 
 /// Records of an account that are listed in the order of the store.
 pub(super) trait InStore: Sized {
-    /// What the markers of their lists begin with.
+    /// The ID that ties a marker to their lists.
     const MARK: u8;
 
     /// Those after a place.
@@ -239,12 +239,12 @@ pub(super) fn limit(asked: Option<MaxItemsType>) -> usize {
 
 /// The marker of a place in a kind of list.
 pub(super) fn marker(kind: u8, place: &[u8]) -> ResponseMarkerType {
-    page_tokens::encode(&[kind], place).into()
+    page_tokens::issue_bytes(&[kind], place).into()
 }
 
 /// The place that a marker of this kind of list stands for; `None` of any other marker.
 pub(super) fn place(kind: u8, marker: &MarkerType) -> Option<Vec<u8>> {
-    page_tokens::decode(&[kind], marker.as_str())
+    page_tokens::position_bytes(&[kind], marker.as_str())
 }
 
 fn cursor<R: InStore>(call: &Call<'_>, marker: &MarkerType) -> Result<Cursor, Failure> {

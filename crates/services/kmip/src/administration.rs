@@ -44,12 +44,12 @@ impl Operation for ListObjects {
         let (call, input) = (request.call(), request.input());
         let mut leading = vec![call.caller.account.as_str().as_bytes()];
         leading.extend(input.space.as_ref().map(|space| space.as_str().as_bytes()));
-        let list = page_tokens::digest::<8>(&leading);
+        let list = leading.concat();
         let after = input
             .marker
             .as_ref()
             .map(|marker| {
-                page_tokens::decode(&list, marker.as_str())
+                page_tokens::position_bytes(&list, marker.as_str())
                     .map(|position| Cursor::from_bytes(&position))
                     .ok_or_else(|| refuse_with(InvalidField, "The marker is not from this list."))
             })
@@ -71,7 +71,7 @@ impl Operation for ListObjects {
             objects: ObjectSummaryList(objects.collect()),
             next_marker: page
                 .next
-                .map(|next| page_tokens::encode(&list, next.as_bytes()).into()),
+                .map(|next| page_tokens::issue_bytes(&list, next.as_bytes()).into()),
         })
     }
 }

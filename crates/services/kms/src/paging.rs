@@ -17,12 +17,7 @@ pub(super) fn limit(asked: Option<LimitType>, default: usize, max: usize) -> usi
 
 /// Encodes a position as a marker that is valid only for the list with the ID `list`.
 pub(super) fn marker(list: u8, place: &[u8]) -> MarkerType {
-    page_tokens::encode(&[list], place).into()
-}
-
-/// Decodes the position in `marker`. Errors: InvalidMarkerException.
-pub(super) fn place(list: u8, marker: &MarkerType) -> Result<Vec<u8>, Failure> {
-    page_tokens::decode(&[list], marker.as_str()).ok_or_else(|| refuse(KmsException::InvalidMarker))
+    page_tokens::issue_bytes(&[list], place).into()
 }
 
 /// A short list that is paged in memory, identified by its list ID and the resource that owns it.
@@ -52,26 +47,26 @@ impl List<'_> {
     }
 
     fn marker_after(&self, name: &str) -> MarkerType {
-        page_tokens::encode(&self.prefix(), name.as_bytes()).into()
+        page_tokens::issue(&self.scope(), name).into()
     }
 
     fn last_name(&self, marker: &MarkerType) -> Result<String, Failure> {
-        page_tokens::decode(&self.prefix(), marker.as_str())
-            .and_then(|name| String::from_utf8(name).ok())
+        page_tokens::position(&self.scope(), marker.as_str())
             .ok_or_else(|| refuse(KmsException::InvalidMarker))
     }
 
-    /// Returns the prefix that ties a marker to this list. It protects no secret, so a short digest
-    /// is enough.
-    fn prefix(&self) -> Vec<u8> {
-        let owner: [u8; 8] = page_tokens::digest(&[self.owner.as_bytes()]);
-        [&[self.kind][..], &owner].concat()
+    /// Returns everything that a marker is tied to.
+    fn scope(&self) -> String {
+        format!("{} {}", self.kind, self.owner)
     }
 }
 
 /// Decodes a marker into a cursor of the store. Errors: InvalidMarkerException.
 pub(super) fn cursor(list: u8, marker: Option<&MarkerType>) -> Result<Option<Cursor>, Failure> {
-    marker
-        .map(|marker| place(list, marker).map(|place| Cursor::from_bytes(&place)))
-        .transpose()
+    let Some(marker) = marker else {
+        return Ok(None);
+    };
+    let place = page_tokens::position_bytes(&[list], marker.as_str())
+        .ok_or_else(|| refuse(KmsException::InvalidMarker))?;
+    Ok(Some(Cursor::from_bytes(&place)))
 }

@@ -6,9 +6,8 @@ use minicbor::{Decode, Encode};
 use strongroom_core::page_tokens;
 use strongroom_core::storage::records::Millis;
 
-/// The format of tokens. Format 2 is that of a cluster.
+/// Distinguishes a single server's token from a cluster's, which has format 2.
 const FORMAT: u8 = 3;
-const DIGEST_BYTES: usize = 16;
 
 /// A position in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -81,25 +80,19 @@ impl Cursor {
 /// Returns the token that carries `value` for the query that `asked` describes.
 pub(crate) fn encode_token(format: u8, asked: &[u8], value: &impl Encode<()>) -> Option<String> {
     let payload = minicbor::to_vec(value).ok()?;
-    Some(page_tokens::encode(&prefix(format, asked), &payload))
+    Some(page_tokens::issue_bytes(&scope(format, asked), &payload))
 }
 
-/// Reverses [`encode_token`]. Returns `None` for another format or query, and for trailing bytes.
+/// Reverses [`encode_token`]. Returns `None` for another format or query.
 pub(crate) fn decode_token<T>(format: u8, asked: &[u8], token: &str) -> Option<T>
 where
     T: for<'b> Decode<'b, ()>,
 {
-    let payload = page_tokens::decode(&prefix(format, asked), token)?;
-    let mut decoder = minicbor::Decoder::new(&payload);
-    let value = decoder.decode().ok()?;
-    (decoder.position() == payload.len()).then_some(value)
+    let payload = page_tokens::position_bytes(&scope(format, asked), token)?;
+    minicbor::decode(&payload).ok()
 }
 
-fn prefix(format: u8, asked: &[u8]) -> Vec<u8> {
-    [&[format][..], &digest(asked)].concat()
-}
-
-/// Ties a token to the query that `asked` describes.
-fn digest(asked: &[u8]) -> [u8; DIGEST_BYTES] {
-    page_tokens::digest(&[b"strongroom lookup v1\0", asked])
+/// Returns everything that a token is tied to.
+fn scope(format: u8, asked: &[u8]) -> Vec<u8> {
+    [&[format][..], asked].concat()
 }
