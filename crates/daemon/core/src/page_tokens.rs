@@ -31,17 +31,6 @@ pub fn position_bytes(list: &[u8], token: &str) -> Option<Vec<u8>> {
     (*sum == checksum(list, position)).then(|| position.to_vec())
 }
 
-/// Returns the token for `position` in the list that `prefix` identifies.
-pub fn encode(prefix: &[u8], position: &[u8]) -> String {
-    URL_SAFE_NO_PAD.encode([prefix, position].concat())
-}
-
-/// Reverses [`encode`]. Returns `None` if `token` is malformed or has another prefix.
-pub fn decode(prefix: &[u8], token: &str) -> Option<Vec<u8>> {
-    let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-    bytes.strip_prefix(prefix).map(<[u8]>::to_vec)
-}
-
 /// Returns the first `N` bytes of the SHA-256 digest of `parts`.
 pub fn digest<const N: usize>(parts: &[&[u8]]) -> [u8; N] {
     let whole = sha256(parts);
