@@ -1,14 +1,16 @@
 """The data folders and journals of earlier releases restore and continue."""
 
+import shutil
 from typing import Any
 
 import pytest
 from journal_site import Site, accept, assert_decrypts, destroy, encrypt, journal, new_key, recovery, wait
 from nodes import Node
-from release_checks import finalize
+from release_checks import BACKUP, VERSIONS, finalize, upgrade_state
 from snapshots import key_state
 from stored_checks import Stored, install
 from stored_journal import STAGES
+from stored_services import load
 
 Stage = tuple[Node, dict[str, Any]]
 
@@ -88,3 +90,25 @@ def test_a_journal_restores_and_resumes(stage: Stage) -> None:
     restore(node, known["journal"])
     node.command("resume", "--yes")
     assert check_continues(node, known) != known["journal"]
+
+
+@pytest.mark.parametrize("has_outage", [False, True])
+@pytest.mark.parametrize("commit", ["e282cf23", pytest.param("7b65f540", marks=pytest.mark.long)])
+def test_an_outdated_folder_is_not_migrated_into_a_fork(
+    site: Site, monkeypatch: pytest.MonkeyPatch, commit: str, *, has_outage: bool
+) -> None:
+    node, _ = unpack(f"{commit}-original", site, monkeypatch)
+    shutil.rmtree(site.target)
+    (site.folder / "resumed" / site.target.name).rename(site.target)
+    if has_outage:
+        with site.outage():
+            node.spawn()
+            node.reports("migration_pending", "not been compared")
+    else:
+        node.spawn()
+    node.reports("store_behind")
+    node.ends("migration_pending")
+    assert upgrade_state(node)[0] == VERSIONS[commit] and not (node.data / BACKUP).exists()
+    node.command("resume", "--keep", "journal", "--yes")
+    wait(node, node.is_ready)
+    check_continues(node, load(f"{commit}-journal")["resumed"])

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 
+import pytest
 from authorities import Authority
 from cluster import Cluster, until
 from journal_site import wait, wait_for_copy
@@ -15,17 +16,39 @@ from kmip_objects import create, locate, material
 from kmip_service import SOCKET
 from kmip_wire import Connection, connect, only
 from managed import Managed
-from nodes import Node
+from nodes import Node, Nodes
 from parameter_clients import history, put, value
 from previous_release import NEWEST_STORE_VERSION
-from release_site import check_revoked, disk_command
+from release_site import Equipment, check_revoked, disk_command
 from slots import SHARES, Server
 from stored_access import check_access
-from stored_checks import check_authority, check_key_store, check_reads, check_secrets
+from stored_checks import Stored, check_authority, check_key_store, check_reads, check_secrets
 from stored_folder import MESSAGE
 from stored_release import use_hsm_keys
 from stored_services import Api, Json, wait_for_key_store
 from tang import send
+
+# The stored version that each commit wrote.
+VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2, "7b65f540": 3}
+# The backup that the migration leaves in the data folder.
+BACKUP = "before-migration.backup"
+
+
+class StoredRelease(Stored):
+    def __init__(self, nodes: Nodes, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+        super().__init__(nodes, name)
+        self.clock.sign_requests(monkeypatch)
+        self.store_version = VERSIONS[name.partition("-")[0]]
+        self.equipment = Equipment(nodes, self.store_version)
+
+    def add(self, name: str) -> Node:
+        return self.equipment.attach(super().add(name))
+
+    def check(self, api: Api, checkpoint: str = "audit_checkpoint") -> None:
+        check_content(api, self.known)
+        check_slots(api.node, self.known)
+        check_trail(api.node)
+        check_pruned_log(api.node, self.known, self.known[checkpoint])
 
 
 def check_content(api: Api, known: Json) -> None:

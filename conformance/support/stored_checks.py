@@ -35,6 +35,8 @@ CHANGED_TOKENS = {"cloudhsmv2", "cloudwatch", "iam", "kms"}
 class Stored:
     """Unpacked data, and the clock of its servers and their clients."""
 
+    store_version = 1
+
     def __init__(self, nodes: Nodes, name: str) -> None:
         subprocess.run(["tar", "-xzf", FOLDERS / f"{name}.tar.gz", "--no-same-owner"], cwd=nodes.folder, check=True)
         self.nodes, self.known = nodes, load(name)

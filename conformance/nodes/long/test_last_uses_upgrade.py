@@ -34,7 +34,9 @@ def test_an_upgrade_recovers_the_uses_under_the_release(site: Site, names: str) 
     for one in site:
         one.stop()
     for one in site:
-        switch(one, new)
+        one.program = new
+        one.spawn()
+    site.wait_until_ready()
     wait_for_first_uses(node)
     finalize(node)
     switch(node, new)

@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -26,6 +26,7 @@ folder = "trails"
 interval_seconds = 1
 digest_seconds = 86400
 "#;
+const MIGRATION_BACKUP: &str = "before-migration.backup";
 const DELIVERED_MAX: Duration = Duration::from_secs(20);
 
 const SCHEMA_VERSION_OFFSET: usize = 60;
@@ -156,19 +157,26 @@ impl Kind {
         match self {
             Self::Dev => Server::dev(&program(), &folder.join("data")),
             Self::Server => {
-                let config = folder.join("c.toml");
-                fs::write(&config, CONFIGURATION).unwrap();
-                fs::create_dir_all(folder.join("trails/audit")).unwrap();
-                let server = Server::serve(&program(), &config);
-                let secret = folder.join("passphrase");
-                fs::write(&secret, PASSPHRASE).unwrap();
-                let [config, secret] = [config, secret].map(|path| path.display().to_string());
-                let words = ["unseal", "--config", &config, "--secret-file", &secret];
-                program().run(words).succeeded();
+                let (server, mut unseal) = serve(folder);
+                let unsealed = unseal.output().unwrap();
+                assert!(unsealed.status.success(), "{unsealed:?}");
                 server
             }
         }
     }
+}
+
+/// Starts a production server in `folder`, and returns it with the command that unseals it.
+fn serve(folder: &Path) -> (Server, Command) {
+    let (config, secret) = (folder.join("c.toml"), folder.join("passphrase"));
+    fs::write(&config, CONFIGURATION).unwrap();
+    fs::write(&secret, PASSPHRASE).unwrap();
+    fs::create_dir_all(folder.join("trails/audit")).unwrap();
+    let server = Server::serve(&program(), &config);
+    let mut unseal = program().command();
+    unseal.args(["unseal", "--config"]).arg(config);
+    unseal.arg("--secret-file").arg(secret);
+    (server, unseal)
 }
 
 /// Whether the trail goes on.
@@ -216,6 +224,50 @@ fn folders_of_earlier_versions_open_whole() {
         .collect();
     assert!(!names.is_empty());
     names.iter().for_each(|name| check_folder(name));
+}
+
+/// Unseals the server in `folder`, and kills it `delay` after it has backed up the store.
+fn kill_during_migration(folder: &Path, delay: Duration) {
+    let backup = folder.join("data").join(MIGRATION_BACKUP);
+    let written = || backup.metadata().and_then(|file| file.modified()).ok();
+    let before = written();
+    let (mut server, mut unseal) = serve(folder);
+    let mut unsealing = unseal.stderr(Stdio::null()).spawn().unwrap();
+    while written() == before && unsealing.try_wait().unwrap().is_none() {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    std::thread::sleep(delay);
+    server.kill();
+    unsealing.wait().unwrap();
+}
+
+#[test]
+fn a_migration_survives_kills_and_its_backup_restores() {
+    for name in ["80dc7dd-server", "4bfd892c-server"] {
+        let (folder, data) = scratch();
+        unpack(name, folder.path());
+        let known = Known::read(name);
+        for millis in [0, 4, 16] {
+            kill_during_migration(folder.path(), Duration::from_millis(millis));
+        }
+        let mut server = known.kind.start(folder.path());
+        known.check(&server);
+        assert!(server.terminate().success(), "{name}: {}", server.stderr());
+
+        let former = folder.path().join("former");
+        fs::rename(data, &former).unwrap();
+        let [config, backup] = [folder.path().join("c.toml"), former.join(MIGRATION_BACKUP)]
+            .map(|path| path.display().to_string());
+        let restored = program().run(["restore", &backup, "--config", &config]);
+        let printed = restored.succeeded();
+        let (_, rest) = printed.rsplit_once("--backup ").unwrap();
+        let made = rest.split_whitespace().next().unwrap();
+        let (server, mut unseal) = serve(folder.path());
+        assert!(!unseal.output().unwrap().status.success());
+        let accept = ["anchor", "accept", "--backup", made, "--config", &config];
+        program().run(accept).succeeded();
+        known.check(&server);
+    }
 }
 
 /// What of a folder a later version wrote, and what is said of it.
