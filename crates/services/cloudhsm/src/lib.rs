@@ -21,7 +21,6 @@ use strongroom_core::storage::records::Stored;
 use strongroom_core::table;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_core::unsealed::Core;
-use strongroom_health::Condition;
 
 mod authorization;
 pub(crate) mod backups;

@@ -12,7 +12,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use strongroom_base::id::AccountId;
-use strongroom_core::failure::Failure;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::storage::records::restores::HoldCause;
 use strongroom_core::threads::sharded::locked;

@@ -49,7 +49,13 @@ enum Obstacle {
     #[error("its backup cannot be written to {BACKUP_FILE} in the data folder: {0}")]
     Backup(io::Error),
     #[error("a step has failed: {0}")]
-    Failed(#[from] Failure),
+    Failed(Failure),
+}
+
+impl From<Failure> for Obstacle {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
 }
 
 impl Obstacle {
