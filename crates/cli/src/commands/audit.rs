@@ -3,11 +3,12 @@
 
 mod accept_gaps;
 mod checkpoint;
-pub(super) mod copies;
+mod copies;
 pub(super) mod evicted;
 mod exported;
 pub(super) mod keys;
 mod list;
+pub(super) mod listing;
 mod local_search;
 mod prune;
 pub(super) mod segments;

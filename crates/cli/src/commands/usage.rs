@@ -4,7 +4,7 @@
 mod prices;
 mod printed;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use jiff::Timestamp;
 use strongroom_admin::socket::reply::Keys;
@@ -16,6 +16,7 @@ use strongroom_base::id::AccountId;
 use strongroom_base::{Env, UnixMillis, input};
 use strongroom_service_cloudtrail::copies::registry::Registry;
 
+use super::audit::listing::{Listing, OtherNodes};
 use super::audit::segments;
 use crate::operator::Server;
 use crate::{BoxError, output};
@@ -68,13 +69,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let prices = arguments.prices.as_deref().map(prices::read).transpose()?;
     let scope = scope(arguments)?;
     let data = arguments.server.data()?;
-    let mut count = UsageCount::new(scope.clone());
     let standing = standing_keys(&arguments.server);
-    for key in standing.iter().flatten() {
-        count.take_in_key(key)?;
-    }
     let _source = super::audit::evicted::attach(&arguments.server)?;
-    read_log(&data, &mut count)?;
+    let count = Listing::read(&data, OtherNodes::None, |listing| {
+        let mut count = UsageCount::new(scope.clone());
+        for key in standing.iter().flatten() {
+            count.take_in_key(key)?;
+        }
+        for (_, path) in &listing.own {
+            segments::read(path, &mut |record| Ok(count.take_in(record)?))?;
+        }
+        Ok(count)
+    })?;
     if let Some(start) =
         segments::missing_before(&data, &Registry::default())?.filter(|start| *start > scope.from)
     {
@@ -146,13 +152,6 @@ fn standing_keys(server: &Server) -> Result<Vec<StandingKey>, BoxError> {
         }
         after = next;
     }
-}
-
-fn read_log(data: &Path, count: &mut UsageCount) -> Result<(), BoxError> {
-    for (_, path) in segments::of_data(data)? {
-        segments::read(&path, &mut |record| Ok(count.take_in(record)?))?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::log::replacement;
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::{Failure, log_failure};
@@ -291,6 +292,10 @@ impl Search<'_> {
     ) -> Result<(Vec<Found>, Option<String>), Failure> {
         let (core, asked) = (self.call.core, &self.asked);
         aside().await;
+        // A replaced log is searched only once the list of logs has it.
+        let has_unlisted =
+            || !replacement::pending(core.audit.folder()).is_ok_and(|pending| pending.is_empty());
+        let (log, had_unlisted) = (core.audit.id(), has_unlisted());
         let (found, next, has_gap, pruned_before) = if gathering::is_needed(core) {
             let cursors = match position {
                 Some(token) => Cursors::of_token(token, asked).ok_or_else(invalid_marker)?,
@@ -335,6 +340,7 @@ impl Search<'_> {
         };
         // The list of logs has a lost end only once the log is replaced, which a full disk can delay.
         let has_gap = has_gap || core.audit.status().has_lost_end;
+        let has_gap = has_gap || had_unlisted || has_unlisted() || core.audit.id() != log;
         self.gaps.extend(has_gap.then_some(Gap::MissingRecords));
         let pruned_before = pruned_before
             .map(UnixMillis::from)

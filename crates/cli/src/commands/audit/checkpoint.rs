@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde_json::json;
 use strongroom_audit::{Checkpoint, LogReader};
 
+use super::listing::{Listing, OtherNodes};
 use super::segments;
 use crate::operator::Server;
 use crate::output::Standard;
@@ -13,7 +14,9 @@ use crate::{BoxError, json};
 
 pub(super) fn run(server: &Server, as_json: bool) -> Result<(), BoxError> {
     let _source = super::evicted::attach(server)?;
-    let last = segments::read_unpruned(&server.data()?, last_in)?;
+    let last = Listing::read(&server.data()?, OtherNodes::None, |listing| {
+        last_in(&listing.own)
+    })?;
     if as_json {
         return Ok(json::print(
             &json!({ "checkpoint": last.to_string(), "records": last.sequence, "time": super::verify::time(last.time) }),

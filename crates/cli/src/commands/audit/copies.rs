@@ -1,4 +1,4 @@
-//! Lists and verifies the copies of other nodes' logs in a data folder.
+//! Verifies the copies of other nodes' logs in a data folder.
 
 use std::path::{Path, PathBuf};
 
@@ -12,13 +12,12 @@ use strongroom_service_cloudtrail::copies::files::{self, Extent};
 use strongroom_service_cloudtrail::copies::registry::{Coverage, EXPIRED, Log, Registry};
 
 use super::keys::Keys;
+use super::listing::{Listing, OtherNodes};
 use super::verify::{time, verify_segments};
 use crate::BoxError;
 use crate::findings::Findings;
 use crate::table::printable;
 
-/// How often pruning may overtake the verification of one copy.
-const ATTEMPTS_MAX: usize = 100;
 const COPY: &str = "copy";
 const FAULT: &str = "FAULT";
 pub(super) const GAP: &str = "GAP";
@@ -39,28 +38,9 @@ pub(super) struct Outcome {
     pub(super) has_accepted_gap: bool,
 }
 
-/// Returns the logs of other nodes.
-pub(crate) fn logs(data: &Path) -> Result<Vec<Log>, BoxError> {
-    Ok(registry(data)?.logs)
-}
-
-/// Returns the list of logs, as the server last copied it from its store.
-pub(super) fn registry(data: &Path) -> Result<Registry, BoxError> {
-    Ok(Registry::read_file(&audit_folder(data))?)
-}
-
-/// Returns whether this server has replaced its log, and [`logs`] may lack the earlier one.
-pub(super) fn has_unlisted(data: &Path) -> Result<bool, BoxError> {
-    Ok(!replacement::pending(&audit_folder(data))?.is_empty())
-}
-
-/// Returns the segments of the copy of `log` that are not pruned.
-pub(crate) fn segments(data: &Path, log: &Log) -> Result<Vec<(u64, PathBuf)>, BoxError> {
-    let folder = copy_folder(&audit_folder(data), &log.id);
-    let mut listed =
-        files::list(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    listed.retain(|(number, _)| *number >= log.first);
-    Ok(listed)
+/// Returns the logs of other nodes, as the server last copied their list from its store.
+pub(super) fn logs(data: &Path) -> Result<Vec<Log>, BoxError> {
+    Ok(Registry::read_file(&audit_folder(data))?.logs)
 }
 
 /// Prints a line for each copy and each problem.
@@ -83,7 +63,14 @@ pub(super) fn verify(
         )?;
     }
     for log in logs(data)? {
-        for (label, text) in verify_unpruned(data, log, keys, kept)? {
+        // One listing for each log, so that the pruning of one repeats no work on another.
+        let lines = Listing::read(data, OtherNodes::One(log.id), |listing| {
+            match listing.copies.first() {
+                Some((log, listed)) => verify_copy(data, log, listed, keys, kept),
+                None => Ok(Lines::new()),
+            }
+        })?;
+        for (label, text) in lines {
             outcome.has_problem |= matches!(label, FAULT | GAP);
             outcome.is_signed |= label == COPY;
             outcome.has_accepted_gap |= text.ends_with(ACCEPTED);
@@ -93,33 +80,13 @@ pub(super) fn verify(
     Ok(outcome)
 }
 
-fn verify_unpruned(
-    data: &Path,
-    mut log: Log,
-    keys: &Keys,
-    kept: &[Checkpoint],
-) -> Result<Lines, BoxError> {
-    for _ in 0..ATTEMPTS_MAX {
-        let lines = verify_copy(data, &log, keys, kept);
-        let is_plain = lines
-            .as_ref()
-            .is_ok_and(|lines| lines.iter().all(|(label, _)| *label == COPY));
-        match logs(data)?.into_iter().find(|listed| listed.id == log.id) {
-            Some(listed) if is_plain || listed.first == log.first => return lines,
-            Some(listed) => log = listed,
-            None => return Ok(Vec::new()),
-        }
-    }
-    Err("the audit log is being pruned; try again".into())
-}
-
 fn verify_copy(
     data: &Path,
     log: &Log,
+    listed: &[(u64, PathBuf)],
     keys: &Keys,
     kept: &[Checkpoint],
 ) -> Result<Lines, BoxError> {
-    let listed = segments(data, log)?;
     let name = format!("{}, audit/copies/{}", log.owner(), hex::encode(&log.id));
     let kept: Vec<_> = kept
         .iter()
@@ -135,14 +102,14 @@ fn verify_copy(
         };
         return Ok(kept.first().map(note).into_iter().collect());
     }
-    let extent = extent(&listed)?;
+    let extent = extent(listed)?;
     // The list is not signed, so it excuses nothing that saved checkpoints contradict.
     let is_excused = kept.is_empty()
         && log.accepts(extent)
         && log.accepted.is_some_and(|accepted| {
             accepted.is_damaged || extent.is_some_and(|extent| extent.first > log.first)
         });
-    let report = match verify_segments(keys, &kept, &listed, Begins::Anywhere)? {
+    let report = match verify_segments(keys, &kept, listed, Begins::Anywhere)? {
         Ok(report) if report.writer.is_none_or(|writer| writer == log.id) => report,
         Ok(_) => {
             return Ok(vec![(

@@ -6,7 +6,8 @@ use strongroom_base::input;
 use strongroom_commands::commands::audit::list::{self, Format};
 use strongroom_commands::commands::audit::source::Coverage;
 
-use super::local_search::{self, OtherNodes};
+use super::listing::OtherNodes;
+use super::local_search;
 use super::source::Source;
 use crate::BoxError;
 

@@ -18,22 +18,81 @@ use strongroom_core::audit::server_events::{RESTORING_EVENTS, ends_restore};
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_core::unsealed::standbys;
 use strongroom_service_cloudtrail::copies::archived;
-use strongroom_service_cloudtrail::copies::registry::{EXPIRED, Registry};
+use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::history::forward::{ForwardScan, SESSIONS_MAX};
 use strongroom_service_cloudtrail::search::{Gap, SESSION_MAX, Scope};
 
+use super::listing::{Listing, OtherNodes};
 use super::{copies, segments};
 use crate::BoxError;
 
 /// The most event IDs that are remembered. Duplicates are close together.
 const SEEN_MAX: usize = 1 << 20;
+const REPLACED: &str =
+    "The server replaced its audit log during the search, so events may be missing; search again.";
 
-/// The other nodes whose logs are searched.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum OtherNodes {
-    None,
-    Former,
-    All,
+/// What the copies of other logs lack.
+#[derive(Default)]
+struct Shortfalls {
+    coverage: Coverage,
+    /// The latest start of a log that can link names.
+    pruned_before: Option<UnixMillis>,
+    /// The end of the last gap.
+    lost_before: Option<UnixMillis>,
+}
+
+impl Shortfalls {
+    /// Adds those of the copies in `listing`, of which `others` are searched.
+    fn add(
+        &mut self,
+        listing: &Listing,
+        others: OtherNodes,
+        period: &RangeInclusive<UnixMillis>,
+    ) -> Result<(), BoxError> {
+        for (log, listed) in &listing.copies {
+            let start = match log.first {
+                EXPIRED => log.ended.map(UnixMillis::from),
+                // The oldest segments may have been pruned since they were listed.
+                _ => listed
+                    .chunks(1)
+                    .find_map(|oldest| segments::start(oldest).ok())
+                    .and_then(|(pruned, restored)| {
+                        // A standby begins with a backup, and lacks none of its own calls.
+                        let restored = restored.filter(|_| log.standby.is_none());
+                        pruned.max(listing.registry.lost_before(restored))
+                    }),
+            };
+            self.pruned_before = self.pruned_before.max(start);
+            if !others.includes(log) {
+                continue;
+            }
+            let mut lost_before = segments::broken_before(listed)?;
+            let has_gap = log.first != EXPIRED
+                && match log.ended.map(UnixMillis::from) {
+                    None if log.is_of_standby() => {
+                        log.may_hide_events(copies::extent(listed)?, (*period.end()).into())
+                    }
+                    None => listed.is_empty(),
+                    Some(ended) => {
+                        let extent = copies::extent(listed)?;
+                        lost_before =
+                            lost_before.max(log.lost_before(extent).map(UnixMillis::from));
+                        ended >= *period.start()
+                            && log.may_hide_events(extent, (*period.end()).into())
+                    }
+                };
+            self.lost_before = self.lost_before.max(lost_before);
+            let coverage = &mut self.coverage;
+            coverage.start = coverage.start.max(start);
+            coverage
+                .notes
+                .extend(log.last_seconds(*period.start(), *period.end()));
+            coverage
+                .gaps
+                .extend(has_gap.then(|| Gap::MissingRecords.message().to_owned()));
+        }
+        Ok(())
+    }
 }
 
 /// Finds the earliest start of the unattributed sessions that made calls in the period.
@@ -82,80 +141,34 @@ pub(super) fn search(
     period: &RangeInclusive<UnixMillis>,
     mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), BoxError>,
 ) -> Result<Coverage, BoxError> {
-    let (mut listed, mut coverage) = (Vec::new(), Coverage::default());
-    let registry = match others == OtherNodes::None && !filter.needs_synonyms() {
-        true => Registry::default(),
-        false => copies::registry(data)?,
-    };
     // A name can have been given on any node.
-    let (mut linking, mut pruned_before) = (Vec::new(), None);
-    // The end of the last gap.
-    let mut lost_before = None;
-    for log in &registry.logs {
-        let is_searched =
-            others == OtherNodes::All || others == OtherNodes::Former && log.is_detached();
-        if !is_searched && !filter.needs_synonyms() {
-            continue;
-        }
-        let segments = copies::segments(data, log)?;
-        let start = match log.first {
-            EXPIRED => log.ended.map(UnixMillis::from),
-            // The oldest segments may have been pruned since they were listed.
-            _ => segments
-                .chunks(1)
-                .find_map(|oldest| segments::start(oldest).ok())
-                .and_then(|(pruned, restored)| {
-                    // A standby begins with a backup, and lacks none of its own calls.
-                    pruned.max(registry.lost_before(restored.filter(|_| log.standby.is_none())))
-                }),
-        };
-        pruned_before = pruned_before.max(start);
-        linking.extend(segments.iter().map(|(_, path)| path.clone()));
-        if !is_searched {
-            continue;
-        }
-        coverage.start = coverage.start.max(start);
-        coverage
-            .notes
-            .extend(log.last_seconds(*period.start(), *period.end()));
-        lost_before = lost_before.max(segments::broken_before(&segments)?);
-        let has_gap = log.first != EXPIRED
-            && match log.ended.map(UnixMillis::from) {
-                None if log.is_of_standby() => {
-                    log.may_hide_events(copies::extent(&segments)?, (*period.end()).into())
-                }
-                None => segments.is_empty(),
-                Some(ended) => {
-                    let extent = copies::extent(&segments)?;
-                    lost_before = lost_before.max(log.lost_before(extent).map(UnixMillis::from));
-                    ended >= *period.start() && log.may_hide_events(extent, (*period.end()).into())
-                }
-            };
-        coverage
-            .gaps
-            .extend(has_gap.then(|| Gap::MissingRecords.message().to_owned()));
-        listed.extend(segments.into_iter().map(|(_, path)| path));
-    }
-    let own = Vec::from_iter(segments::of_data(data)?.into_iter().map(|(_, path)| path));
-    linking.extend_from_slice(&own);
-    listed.extend_from_slice(&own);
+    let linked = match filter.needs_synonyms() {
+        true => OtherNodes::All,
+        false => others,
+    };
+    let (listing, mut shortfalls) = Listing::read(data, linked, |listing| {
+        let mut shortfalls = Shortfalls::default();
+        shortfalls.add(listing, others, period)?;
+        Ok((listing.clone(), shortfalls))
+    })?;
+    let (registry, listed) = (&listing.registry, listing.paths(others));
     let env = Env::system();
     let mut meter = Meter::counting("segments", None, &env);
     let mut progress = |count| meter.advance(count);
     let mut scan = ForwardScan::new(&mut progress);
     if filter.needs_synonyms() {
-        scan.resolve(&linking, &mut filter)?;
+        scan.resolve(&listing.paths(linked), &mut filter)?;
     }
     // A restore that no server has recorded yet may have lost any event until now. The log of a
     // serving standby has all of its own calls.
     let restored = match data.join(MARKER_FILE).exists() && !has_served(data) {
         true => Some(env.clock.now()),
-        false => registry.lost_before(last_restore(&own)?),
+        false => registry.lost_before(last_restore(&listing.paths(OtherNodes::None))?),
     };
     // The list of logs has a loss only once a server has recorded the replacement of the log.
-    let has_unlisted_gap = segments::lost_end(data)?.is_some() || copies::has_unlisted(data)?;
+    let has_unlisted_gap = segments::lost_end(data)?.is_some() || listing.has_unlisted;
     if has_unlisted_gap {
-        lost_before = lost_before.max(Some(env.clock.now()));
+        shortfalls.lost_before = shortfalls.lost_before.max(Some(env.clock.now()));
     }
     // A crash can make the server write a record twice.
     let mut seen = HashSet::new();
@@ -171,15 +184,26 @@ pub(super) fn search(
         {
             return ControlFlow::Continue(());
         }
-        coverage.has_events = true;
+        shortfalls.coverage.has_events = true;
         take(record, &events).map_or_else(ControlFlow::Break, ControlFlow::Continue)
     })?;
     if let Some(error) = failure.or_else(|| scan.faults.pop_first().map(BoxError::from)) {
         return Err(error);
     }
+    // The scan skips the segments that have vanished, and cannot be repeated after its output.
+    if listing.is_outdated() {
+        Listing::read(data, linked, |present| {
+            shortfalls.add(present, others, period)
+        })?;
+    }
+    let Shortfalls {
+        mut coverage,
+        pruned_before,
+        lost_before,
+    } = shortfalls;
     coverage.start = coverage
         .start
-        .max(segments::missing_before(data, &registry)?);
+        .max(segments::missing_before(data, registry)?);
     coverage.synonyms = filter.synonyms.names().cloned().collect();
     coverage.start = coverage.start.max(lost_before);
     let pruned_before = pruned_before.max(coverage.start);
@@ -195,7 +219,7 @@ pub(super) fn search(
     coverage.gaps.extend(unfetched_periods(&scan));
     let lacks_standby = archived::lacks_standby(
         &audit_folder(data),
-        &registry,
+        registry,
         &standbys::listed_in(data)?,
         (*period.start(), *period.end()),
         env.clock.now(),
@@ -212,6 +236,9 @@ pub(super) fn search(
     coverage
         .gaps
         .extend(gaps.iter().flatten().map(|gap| gap.message().to_owned()));
+    coverage
+        .gaps
+        .extend(listing.is_replaced().then(|| REPLACED.to_owned()));
     Ok(coverage)
 }
 

@@ -8,42 +8,12 @@ use strongroom_base::UnixMillis;
 use strongroom_core::audit::audit_folder;
 use strongroom_core::audit::log::content::{self, StoredSegment};
 use strongroom_core::audit::log::continuity::{breaks, continuous_since, unaccepted};
-use strongroom_core::audit::log::{self, LogPosition, segments};
+use strongroom_core::audit::log::{self, LogPosition};
 use strongroom_service_cloudtrail::copies::registry::Registry;
 use strongroom_service_cloudtrail::history;
 
+use super::listing::{Listing, OtherNodes};
 use crate::BoxError;
-
-/// How often pruning may overtake a reader. Each time, the log has become shorter.
-const ATTEMPTS_MAX: usize = 10_000;
-
-/// The segments of a data folder.
-pub(crate) fn of_data(data: &Path) -> Result<Vec<(u64, PathBuf)>, BoxError> {
-    let folder = audit_folder(data);
-    let found = segments(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    Ok(found)
-}
-
-/// Passes the segments of a data folder to `read`, and again if it fails because the server has
-/// pruned some of them.
-pub(super) fn read_unpruned<T>(
-    data: &Path,
-    read: impl Fn(&[(u64, PathBuf)]) -> Result<T, BoxError>,
-) -> Result<T, BoxError> {
-    // A listing during a pruning can lack both the removed segments and the one with the statement.
-    let mut oldest = of_data(data)?.into_iter().next();
-    for _ in 0..ATTEMPTS_MAX {
-        let listed = of_data(data)?;
-        if listed.first() == oldest.as_ref() {
-            let result = read(&listed);
-            if result.is_ok() || oldest.as_ref().is_none_or(|(_, path)| path.exists()) {
-                return result;
-            }
-        }
-        oldest = listed.into_iter().next();
-    }
-    Err("the audit log is being pruned; try again".into())
-}
 
 /// Returns since when the log of a data folder is continuous, if earlier records were removed.
 /// `registry` has the logs that make up for a restore.
@@ -51,7 +21,8 @@ pub(crate) fn missing_before(
     data: &Path,
     registry: &Registry,
 ) -> Result<Option<UnixMillis>, BoxError> {
-    read_unpruned(data, |listed| {
+    Listing::read(data, OtherNodes::None, |listing| {
+        let listed = &listing.own;
         let (pruned, restored) = start(listed)?;
         Ok(pruned
             .max(registry.lost_before(restored))
@@ -67,7 +38,8 @@ pub(super) fn broken_before(listed: &[(u64, PathBuf)]) -> Result<Option<UnixMill
 /// Returns whether the log of a data folder lacks records from `start` on between two of its
 /// segments, and no operator has accepted that.
 pub(super) fn has_open_break(data: &Path, start: UnixMillis) -> Result<bool, BoxError> {
-    let open = unaccepted(&audit_folder(data), &breaks(&of_data(data)?)?)?;
+    let found = Listing::read(data, OtherNodes::None, |listing| Ok(breaks(&listing.own)?))?;
+    let open = unaccepted(&audit_folder(data), &found)?;
     Ok(open
         .iter()
         .any(|found| found.earlier_end.is_some() && UnixMillis(found.header.time) >= start))

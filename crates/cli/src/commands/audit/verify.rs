@@ -10,6 +10,7 @@ use strongroom_commands::progress::Meter;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_service_cloudtrail::copies::registry::Log;
 
+use super::listing::{Listing, OtherNodes};
 use super::{Verdict, copies, evicted, exported, keys, segments};
 use crate::BoxError;
 use crate::config::documents;
@@ -106,11 +107,8 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, BoxError>
             ),
         )?;
     }
-    let others = data
-        .as_deref()
-        .map(copies::logs)
-        .transpose()?
-        .unwrap_or_default();
+    let list_others = || data.as_deref().map_or(Ok(Vec::new()), copies::logs);
+    let others = list_others()?;
     let (of_copies, kept): (Vec<_>, Vec<_>) = kept
         .into_iter()
         .partition(|kept| others.iter().any(|log| log.id == kept.writer));
@@ -121,7 +119,8 @@ fn check(out: &mut Findings, arguments: &Arguments) -> Result<Verdict, BoxError>
                 Some(data) => copies::verify(out, data, &trusted_keys(arguments)?, &of_copies)?,
                 None => copies::Outcome::default(),
             };
-            let lacks_predecessor = show_replaced(out, &report, &others)?;
+            // The server may have replaced its log since `others` was read.
+            let lacks_predecessor = show_replaced(out, &report, &list_others()?)?;
             show_limits(out, arguments, &kept, &report)?;
             if copied.has_problem {
                 return Ok(Verdict::Fault);
@@ -157,8 +156,8 @@ fn verify(
         let listed = segments::of_files(&arguments.files)?;
         return verify_segments(&keys, kept, &listed, Begins::Anywhere);
     }
-    segments::read_unpruned(&arguments.server.data()?, |listed| {
-        verify_segments(&keys, kept, listed, Begins::AtTheStart)
+    Listing::read(&arguments.server.data()?, OtherNodes::None, |listing| {
+        verify_segments(&keys, kept, &listing.own, Begins::AtTheStart)
     })
 }
 

@@ -8,22 +8,23 @@ use strongroom_audit::cloudtrail::is_denial;
 use strongroom_audit::{Outcome, Record};
 
 use crate::BoxError;
-use crate::commands::audit::{copies, segments};
+use crate::commands::audit::listing::{self, Listing, OtherNodes};
+use crate::commands::audit::segments;
 
 /// How long a record of another node may take to arrive.
 const COPY_DELAY: Duration = Duration::from_secs(1);
 /// How often the newest segments of the copies are read again.
 const COPY_ATTEMPTS_MAX: usize = 5;
+const UNLISTED: &str =
+    "the server has not yet listed the log that it replaced; unseal it, and try again";
 
 /// Returns the record with the request ID or event ID `id`; of several, the last denied one.
 pub(super) fn find(data: &Path, id: &str) -> Result<Record, BoxError> {
-    let logs = copies::logs(data)?;
-    let mut listed = segments::of_data(data)?;
-    for log in &logs {
-        listed.extend(copies::segments(data, log)?);
-    }
-    let mut damage = None;
-    let mut found = search(listed, id, &mut damage);
+    let (mut found, mut damage, logs) = Listing::read(data, OtherNodes::All, |listing| {
+        let mut damage = listing.has_unlisted.then(|| BoxError::from(UNLISTED));
+        let found = search(listing.paths(OtherNodes::All), id, &mut damage);
+        Ok((found, damage, listing.registry.logs.clone()))
+    })?;
     let current: Vec<_> = logs.iter().filter(|log| log.ended.is_none()).collect();
     for _ in 0..COPY_ATTEMPTS_MAX {
         if found.is_some() || current.is_empty() {
@@ -33,7 +34,7 @@ pub(super) fn find(data: &Path, id: &str) -> Result<Record, BoxError> {
         std::thread::sleep(COPY_DELAY);
         let mut newest = Vec::new();
         for log in &current {
-            newest.extend(copies::segments(data, log)?.pop());
+            newest.extend(listing::of_copy(data, log)?.pop().map(|(_, path)| path));
         }
         found = search(newest, id, &mut damage);
     }
@@ -60,13 +61,9 @@ pub(super) fn denial_message(record: &Record) -> Option<&str> {
 }
 
 /// Reads the newest segments first. An unreadable one sets `damage`, and hides no other.
-fn search(
-    mut listed: Vec<(u64, PathBuf)>,
-    id: &str,
-    damage: &mut Option<BoxError>,
-) -> Option<Record> {
-    listed.sort_by_cached_key(|(_, path)| Reverse(modified(path)));
-    listed.iter().find_map(|(_, path)| {
+fn search(mut listed: Vec<PathBuf>, id: &str, damage: &mut Option<BoxError>) -> Option<Record> {
+    listed.sort_by_cached_key(|path| Reverse(modified(path)));
+    listed.iter().find_map(|path| {
         let mut found = Vec::new();
         let read = segments::read(path, &mut |record| {
             if record.request_id.eq_ignore_ascii_case(id)

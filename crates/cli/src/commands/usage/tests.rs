@@ -5,6 +5,8 @@
     reason = "a test fails by panicking"
 )]
 
+use std::path::Path;
+
 use strongroom_admin::usage_report::{CallRow, Class, KeyRow, Report};
 
 use super::printed::Printed;

@@ -229,6 +229,22 @@ pub fn list(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     }
 }
 
+/// Returns the segments of a copy that stay in it: those from `first` on, without the branch that
+/// begins with `stray`. A download from the backup target brings that branch back for a moment.
+pub fn list_kept(
+    folder: &Path,
+    first: u64,
+    stray: Option<&Tail>,
+) -> io::Result<Vec<(u64, PathBuf)>> {
+    let mut listed = list(folder)?;
+    // The caller meets the same error if it reads that segment.
+    let stray = stray.filter(|stray| matches!(holds(folder, stray), Ok(Some(true))));
+    listed.retain(|(number, _)| {
+        *number >= first && stray.is_none_or(|stray| *number < stray.end.segment)
+    });
+    Ok(listed)
+}
+
 /// Returns whether the log in `folder` reaches `position`, unless that segment was pruned or skipped.
 pub(crate) fn reaches(folder: &Path, position: LogPosition) -> io::Result<Option<bool>> {
     match StoredSegment::open(&segment_path(folder, position.segment)) {

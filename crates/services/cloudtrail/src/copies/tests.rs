@@ -66,6 +66,21 @@ fn send(log: &Path, extent: Extent, copy: &Path) -> Tail {
 }
 
 #[test]
+fn readers_see_a_copy_without_the_branch_that_will_be_set_aside() {
+    let ((log, extent, _), (other, ..)) = (write_log(5), write_log(6));
+    let stray = files::tail_at(log.path(), extent.end).unwrap();
+    let kept = |folder: &Path, first| {
+        let listed = files::list_kept(folder, first, Some(&stray)).unwrap();
+        Vec::from_iter(listed.into_iter().map(|(number, _)| number))
+    };
+    assert_eq!(kept(log.path(), 1), [1]);
+    assert_eq!(kept(other.path(), 1), [1, 3]);
+    assert_eq!(kept(other.path(), 2), [3]);
+    Copies::default().set_aside(log.path(), &stray).unwrap();
+    assert_eq!(kept(log.path(), 1), [1]);
+}
+
+#[test]
 fn a_copy_has_the_bytes_of_its_log_whatever_a_crash_left() {
     let (log, extent, copy) = write_log(5);
     assert_eq!(send(log.path(), extent, &copy).end, extent.end);

@@ -12,7 +12,7 @@ use strongroom_audit::{Header, LogError, Record};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::content::{StoredSegment, Unfetched};
 use strongroom_core::audit::log::continuity::continuous_since;
-use strongroom_core::audit::log::segments;
+use strongroom_core::audit::log::{replacement, segments};
 use strongroom_core::storage::records::Millis;
 
 use super::cursor::{Cursor, Place, Rank};
@@ -20,6 +20,7 @@ use super::index::load;
 use super::known::{Known, Segment};
 use super::selection::Selection;
 use super::{Query, Uses};
+use crate::copies::files;
 use crate::copies::registry::Registry;
 
 /// The most records that one look-up decodes. Cheaper work counts against it too.
@@ -109,7 +110,8 @@ pub struct Page {
     /// Where it goes on, if it does.
     #[n(1)]
     pub next: Option<Cursor>,
-    /// The number of a damaged segment that may hide events of this page.
+    /// The number of a segment that may hide events of this page, because it is damaged or its log
+    /// was replaced during the search.
     #[n(2)]
     pub damaged: Option<u64>,
     /// The time before which the log lacks records, or the epoch.
@@ -160,11 +162,7 @@ pub(super) fn page_within(
 ) -> io::Result<Page> {
     let before = cursor.map(|cursor| cursor.before);
     let mut segments = segments(folder)?;
-    let start = segments.iter().find_map(|(_, path)| {
-        let first = StoredSegment::open(path).ok()?;
-        Some((missing_before(&first)?, restored_at(&first)))
-    });
-    let (mut pruned_before, restored) = start.unzip();
+    let (mut pruned_before, restored) = start_of(&segments).unzip();
     // It opens every segment, so only the first page of a search pays for it.
     if query.filter.is_some() && cursor.is_none() {
         pruned_before = pruned_before.max(continuous_since(&segments)?);
@@ -198,10 +196,17 @@ pub(super) fn page_within(
     };
     segments.retain(|(number, _)| before.is_none_or(|before| *number <= before.segment));
     let mut unread = None;
+    // The newest segment that the page needs, and that has left the folder.
+    let mut vanished = before
+        .map(|before| before.segment)
+        .filter(|_| segments.is_empty());
     while let Some((number, path)) = segments.pop() {
         let ahead = match scan.look_at(number, &path) {
-            // Pruning removed it just now, and all older segments before it.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => break,
+            // Older segments remain if this one was set aside, and not pruned.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                vanished = vanished.or(Some(number));
+                continue;
+            }
             ahead => ahead?,
         };
         match ahead {
@@ -211,6 +216,13 @@ pub(super) fn page_within(
                 unread = Some(place);
                 break;
             }
+        }
+    }
+    if let Some(number) = vanished {
+        let start = start_of(&files::list(folder)?);
+        pruned_before = pruned_before.max(start.map(|(pruned, _)| pruned));
+        if replacement::has_moved(folder, number) {
+            scan.damaged = Some(number);
         }
     }
     let (found, mut next) = scan.selection.finish(unread);
@@ -232,6 +244,14 @@ pub(super) fn page_within(
         follows_sessions: true,
         uses: scan.uses,
         pruned_before: Some(pruned_before.map_or(Millis(0), Millis::from)),
+    })
+}
+
+/// Returns [`missing_before`] and [`restored_at`] for the first readable one of the `listed` segments.
+fn start_of(listed: &[(u64, PathBuf)]) -> Option<(UnixMillis, Option<UnixMillis>)> {
+    listed.iter().find_map(|(_, path)| {
+        let first = StoredSegment::open(path).ok()?;
+        Some((missing_before(&first)?, restored_at(&first)))
     })
 }
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use strongroom_audit::log::{Chain, Checkpoint, checkpoint_key_id};
 use strongroom_audit::{Identity, IdentityKind, Outcome, Record, Value};
-use strongroom_base::Instant;
 use strongroom_base::id::uuid_of_hash;
+use strongroom_base::{Env, Instant};
+use strongroom_core::audit::log::{AuditLog, AuditOptions};
 
 use super::cursor::{Rank, Returned};
 use super::rate::Rates;
@@ -170,6 +171,27 @@ fn pages_go_backwards_through_all_segments() {
         );
         assert_eq!(pages.concat(), newest_first, "{limit}");
     }
+}
+
+#[test]
+fn a_segment_that_is_set_aside_after_the_listing_hides_no_older_one() {
+    let log = log();
+    // Like such a segment, a dangling link is listed and cannot be opened.
+    std::os::unix::fs::symlink("absent", log.segment(4)).unwrap();
+    let first = page(log.path(), &everything(), None, 3).unwrap();
+    assert_eq!(names(&first), ["Op9", "Op8", "Op7"]);
+}
+
+#[test]
+fn a_search_is_incomplete_if_its_log_is_replaced_between_two_pages() {
+    let (log, data, env) = (log(), tempfile::tempdir().unwrap(), Env::system());
+    let folder = data.path().join("audit");
+    let first = page(log.path(), &everything(), None, 3).unwrap();
+    fs::rename(log.path(), &folder).unwrap();
+    let open = AuditLog::open(&folder, &env, AuditOptions::DEVELOPMENT).unwrap();
+    open.replace_reverted(&env, 0).unwrap();
+    let second = page(&folder, &everything(), first.next, 3).unwrap();
+    assert!(second.found.is_empty() && second.damaged.is_some());
 }
 
 #[test]

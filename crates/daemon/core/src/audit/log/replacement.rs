@@ -99,6 +99,15 @@ pub fn history(log: &Path) -> io::Result<Vec<Replaced>> {
     Ok(all)
 }
 
+/// Returns whether a replacement has moved the segment `number` out of the folder `log`, or may be
+/// moving it now.
+pub fn has_moved(log: &Path, number: u64) -> bool {
+    match history(log) {
+        Ok(all) => all.iter().any(|replaced| number < replaced.first),
+        Err(error) => error.kind() == ErrorKind::ResourceBusy,
+    }
+}
+
 fn read_list(path: &Path) -> io::Result<Vec<Replaced>> {
     let Some(bytes) = read_file(path, LIST_BYTES_MAX)? else {
         return Ok(Vec::new());
