@@ -15,18 +15,18 @@ use crate::metrics::{CacheName, Metrics};
 use crate::threads::sharded::{SHARDS, Shards};
 
 /// A cache of records, keyed by name.
-pub(crate) struct Cache<K, V> {
+pub(crate) struct Cache<K, V: ?Sized> {
     name: CacheName,
     metrics: Arc<Metrics>,
     shards: Shards<Shard<K, V>>,
 }
 
-struct Shard<K, V> {
+struct Shard<K, V: ?Sized> {
     entries: Entries<K, Entry<V>, ByEntry>,
     generation: u64,
 }
 
-struct Entry<V> {
+struct Entry<V: ?Sized> {
     record: Arc<V>,
     weight: usize,
 }
@@ -41,7 +41,7 @@ const SMALL_LIMIT_BYTES: usize = 1 << 30;
 #[derive(Clone)]
 struct ByEntry;
 
-impl<K, V> Weighter<K, Entry<V>> for ByEntry {
+impl<K, V: ?Sized> Weighter<K, Entry<V>> for ByEntry {
     fn weight(&self, _: &K, entry: &Entry<V>) -> u64 {
         entry.weight as u64
     }
@@ -53,7 +53,7 @@ pub(crate) struct Fill {
     generation: u64,
 }
 
-impl<K: Hash + Eq, V> Cache<K, V> {
+impl<K: Hash + Eq, V: ?Sized> Cache<K, V> {
     /// Creates a cache of `mib` MiB, or less under a memory limit. `metrics` counts its look-ups.
     pub(crate) fn new(name: CacheName, mib: usize, metrics: &Arc<Metrics>) -> Self {
         let divisor = if memory::limit() < SMALL_LIMIT_BYTES {
@@ -95,7 +95,8 @@ impl<K: Hash + Eq, V> Cache<K, V> {
     pub(crate) fn fill(&self, fill: &Fill, name: K, record: &Arc<V>, bytes: usize) {
         let mut shard = self.shards.of(&name);
         if shard.generation == fill.generation {
-            let (record, weight) = (Arc::clone(record), ENTRY_BYTES + size_of::<V>() + bytes);
+            let weight = ENTRY_BYTES + size_of_val::<V>(record) + bytes;
+            let record = Arc::clone(record);
             shard.entries.insert(name, Entry { record, weight });
         }
     }

@@ -74,6 +74,7 @@ use grants::{Granted, GranteeName};
 use identities::{Entities, InvalidatedEntity, table};
 pub use identities::{EntityName, EntityRecord};
 pub use key_stores::{KeyStore, KeyStoreName};
+use members::Erased;
 pub use mfa_devices::DeviceName;
 pub use policy_uses::PolicyUse;
 use revisions::Revisions;
@@ -141,7 +142,7 @@ pub struct Repository {
     buckets: Cache<String, Bucket>,
     key_stores: Cache<KeyStoreName, KeyStore>,
     secrets: Cache<SecretName, Secret>,
-    members: members::MemberCache,
+    members: Cache<Vec<u8>, Erased>,
     views: AllViews,
     data_trails: Cache<AccountId, Vec<TrailRecord>>,
     revisions: Revisions,

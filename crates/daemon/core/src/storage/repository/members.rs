@@ -1,14 +1,17 @@
 //! Caches records whose types only their services know.
 
 use std::any::Any;
+use std::hash::Hash;
 use std::sync::Arc;
 
-use super::{Repository, cached};
+use strongroom_base::memory;
+
+use super::Repository;
 use crate::failure::{Cause, Failure};
 use crate::storage::cache::Cache;
 
-type Erased = Arc<dyn Any + Send + Sync>;
-pub(super) type MemberCache = Cache<Vec<u8>, Erased>;
+/// A cached record of a service.
+pub(super) type Erased = dyn Any + Send + Sync;
 
 impl Repository {
     /// Returns the cached `member` of `group`, or calls `read`. Every commit that changes it must
@@ -19,15 +22,29 @@ impl Repository {
         member: &[u8],
         read: impl FnOnce() -> Result<Option<V>, Failure>,
     ) -> Result<Option<Arc<V>>, Failure> {
-        let erase = |value| -> Erased { Arc::new(value) };
-        let found = cached(&self.members, &cache_key(group, member), || {
-            Ok(read()?.map(erase))
-        })?;
-        found
-            .map(|found| Erased::clone(&found).downcast())
-            .transpose()
-            .map_err(|_| Cause::Invariant("a group has members of two types").into())
+        cached_erased(&self.members, &cache_key(group, member), read)
     }
+}
+
+/// As [`cached`](super::cached), for a cache whose records belong to a service.
+pub(super) fn cached_erased<K: Clone + Hash + Eq, V: Any + Send + Sync>(
+    cache: &Cache<K, Erased>,
+    name: &K,
+    read: impl FnOnce() -> Result<Option<V>, Failure>,
+) -> Result<Option<Arc<V>>, Failure> {
+    let fill = match cache.get::<K>(name).map(|found| found.downcast::<V>()) {
+        Ok(Ok(found)) => return Ok(Some(found)),
+        Ok(Err(_)) => return Err(Cause::Invariant("a cached record has another type").into()),
+        Err(fill) => fill,
+    };
+    let (found, bytes) = memory::measure(read);
+    let Some(found) = found? else {
+        return Ok(None);
+    };
+    let found = Arc::new(found);
+    let erased: Arc<Erased> = Arc::<V>::clone(&found);
+    cache.fill(&fill, name.clone(), &erased, bytes.max(0).cast_unsigned());
+    Ok(Some(found))
 }
 
 pub(super) fn cache_key(group: &str, member: &[u8]) -> Vec<u8> {
