@@ -10,4 +10,3 @@ pub mod needs;
 pub mod resolve;
 pub mod spelling;
 pub mod strictness;
-pub mod trails;

@@ -8,11 +8,11 @@ use strongroom_aws::cloudtrail::{
 };
 use strongroom_aws::error::Refusal;
 use strongroom_aws::text::cloudtrail as text;
-use strongroom_core::storage::records::{
-    AdvancedSelectorRecord, EventField, FieldSelectorRecord, PatternsRecord, TrailRecord,
-};
 
 use super::inputs::invalid_selectors;
+use crate::records::{
+    AdvancedSelectorRecord, EventField, FieldSelectorRecord, PatternsRecord, TrailRecord,
+};
 
 /// Maximum number of values in all advanced selectors of a trail.
 pub(super) const VALUES_MAX: usize = 500;

@@ -15,8 +15,10 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::identity::Caller;
 use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::storage::records::Strictness;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
+
+use crate::name::TrailName;
+use crate::queries::TrailQueries;
 
 /// Maximum number of events that one call queues at a time. The log's queue is bounded and shared,
 /// and DeleteObjects can have a thousand events.

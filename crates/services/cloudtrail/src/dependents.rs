@@ -9,10 +9,13 @@ use strongroom_core::dependents::used_keys::{self, UsedKeyRecord};
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
 use strongroom_core::request::direct::{Request, require_unchanged};
-use strongroom_core::storage::records::{KeySpec, TrailRecord};
-use strongroom_core::storage::repository::TrailName;
+use strongroom_core::storage::records::KeySpec;
 use strongroom_core::unsealed::Core;
 use strongroom_store::Table;
+
+use crate::name::TrailName;
+use crate::queries::TrailQueries;
+use crate::records::TrailRecord;
 
 const LIST: &str = "cloudtrail:DescribeTrails";
 

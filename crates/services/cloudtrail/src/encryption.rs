@@ -16,11 +16,12 @@ use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::identity::Caller;
 use strongroom_core::operation::Input;
 use strongroom_core::request;
-use strongroom_core::storage::records::TrailRecord;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
 use strongroom_envelope::{Context, DataKey};
 use zeroize::Zeroizing;
+
+use crate::name::TrailName;
+use crate::records::TrailRecord;
 
 /// CloudTrail's service principal.
 pub(crate) const PRINCIPAL: &str = "cloudtrail.amazonaws.com";

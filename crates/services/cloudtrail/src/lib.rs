@@ -8,20 +8,21 @@ use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::shape::NotShape;
 use strongroom_aws::text::cloudtrail as text;
-use strongroom_core::access::authorize::{Authorized, Entity, Operation, Target};
-use strongroom_core::access::trails::is_arn;
+use strongroom_core::access::authorize::{Authorized, Entity, NamedResource, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::harm;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
 use strongroom_core::request::{self, json};
-use strongroom_core::storage::records::{Stored, TrailRecord};
-use strongroom_core::storage::repository::{TRAILS_PER_ACCOUNT_MAX, TrailName};
+use strongroom_core::storage::records::Stored;
 use strongroom_core::table;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 
 use crate::history::{CALLS_OF_ACCOUNT_PER_SECOND_MAX, CALLS_PER_SECOND_MAX};
+use crate::name::{TrailName, check_name, is_arn};
+use crate::queries::{TRAILS_PER_ACCOUNT_MAX, TrailQueries};
+use crate::records::TrailRecord;
 
 pub use events::{not_read, oldest_event_time};
 pub use reverts::replace_log_if_due;
@@ -39,6 +40,7 @@ pub mod history;
 mod inputs;
 pub(crate) mod lists;
 pub(crate) mod logging;
+pub mod name;
 pub(crate) mod public_keys;
 mod queries;
 mod recent_changes;
@@ -211,14 +213,30 @@ fn refuse_input(error: &NotShape) -> Refusal {
 
 /// The only target of an operation on one trail, which `reference` names.
 fn targets(reference: &Text) -> Vec<Target<'_>> {
-    vec![Target::Entity(Entity::Trail(reference.as_str()))]
+    vec![Target::Entity(Entity::Named(reference.as_str(), look_up))]
+}
+
+/// Looks up a trail and its tags, by name in the Region called or by ARN. The tags of another
+/// account's trail are ignored. Errors: InvalidTrailNameException, CloudTrailARNInvalidException.
+fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
+    let account = &call.caller.account;
+    let name = TrailName::parse(reference, account, &call.region)?;
+    let trail = match name.account == *account {
+        true => call.core.records.trail(&name)?,
+        false => None,
+    };
+    Ok(NamedResource {
+        arn: name.arn(),
+        tags: trail.map_or_else(Vec::new, |trail| trail.record.tags),
+        shared: None,
+    })
 }
 
 /// Refuses what can name no trail. Errors: InvalidTrailNameException, CloudTrailARNInvalidException.
 fn check(reference: &Text) -> Result<(), Refusal> {
     match is_arn(reference.as_str()) {
         true => TrailName::of_arn(reference.as_str()).map(drop),
-        false => strongroom_core::access::trails::check_name(reference.as_str()),
+        false => check_name(reference.as_str()),
     }
 }
 

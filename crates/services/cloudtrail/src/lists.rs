@@ -7,13 +7,12 @@ use strongroom_aws::cloudtrail::{
 };
 use strongroom_aws::error::Refusal;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
-use strongroom_core::access::trails::is_arn;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::TrailRecord;
-use strongroom_core::storage::repository::TrailName;
 
 use super::{all, found, selectors};
+use crate::name::{TrailName, is_arn};
+use crate::records::TrailRecord;
 
 /// CloudTrail API, DescribeTrails: the trails of this Region, and those of others that reach it. What is named and
 /// does not exist is left out.

@@ -11,14 +11,15 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::records::{Millis, TrailRecord};
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::copies::{archived, sources};
-use super::queries::DeliveryQueries;
-use super::records::TrailDeliveryRecord;
+use super::queries::{DeliveryQueries, TrailWrites};
+use super::records::{TrailDeliveryRecord, TrailRecord};
 use super::{changeable, found, in_turn};
+use crate::name::TrailName;
 
 /// How many Regions' deliveries are read at a time.
 const DELIVERIES_AT_ONCE: usize = 200;

@@ -1,14 +1,19 @@
-//! Reads and writes the progress of delivery. Nothing is cached.
+//! Reads and writes trails, and the progress of their delivery, which is not cached.
+
+mod trails;
 
 use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
 use strongroom_core::state::State;
 use strongroom_core::storage::records::Stored;
-use strongroom_core::storage::repository::{Changes, Repository, TrailName};
+use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::scan::Listed;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
+use super::name::TrailName;
 use super::records::{StreamRecord, TrailDeliveryRecord};
+
+pub(crate) use trails::{TRAILS_PER_ACCOUNT_MAX, TrailQueries, TrailWrites};
 
 /// Reads the progress of delivery.
 pub(crate) trait DeliveryQueries {

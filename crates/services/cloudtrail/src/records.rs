@@ -1,5 +1,8 @@
-//! The stored progress of delivery. It is separate from the record of a trail, so that a change of
-//! one never conflicts with a change of the other.
+//! Stored trails, and the progress of their delivery. The two are separate records, so that a change
+//! of one never conflicts with a change of the other.
+
+mod selectors;
+mod trails;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
@@ -7,6 +10,12 @@ use strongroom_core::audit::log::LogPosition;
 use strongroom_core::storage::records::{Millis, records, text};
 
 use crate::copies::registry::Registry;
+
+pub use selectors::{
+    AdvancedSelectorRecord, EventField, FieldSelectorRecord, PatternsRecord, ReadWrite,
+    SelectorRecord,
+};
+pub use trails::TrailRecord;
 
 /// How far the delivery of a trail is with the events of one Region.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -176,7 +185,7 @@ pub(crate) struct DeliveredFileRecord {
     pub oldest: Millis,
 }
 
-records!(TrailDeliveryRecord, StreamRecord, Registry);
+records!(TrailRecord, TrailDeliveryRecord, StreamRecord, Registry);
 
 #[cfg(test)]
 mod tests;

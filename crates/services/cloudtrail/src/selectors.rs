@@ -13,12 +13,14 @@ use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::{ReadWrite, SelectorRecord, TrailRecord};
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::inputs::{invalid_selectors as invalid, is_bucket};
 use super::{advanced_selectors, changeable, found, in_turn};
+use crate::name::TrailName;
+use crate::queries::TrailWrites;
+use crate::records::{ReadWrite, SelectorRecord, TrailRecord};
 
 /// The most event selectors of a trail (CloudTrail User Guide, "Quotas in AWS CloudTrail").
 pub(super) const SELECTORS_MAX: usize = 5;

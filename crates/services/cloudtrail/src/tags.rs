@@ -11,11 +11,13 @@ use strongroom_aws::text::cloudtrail as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::TagRecord;
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 use strongroom_store::Expect;
 
 use super::{changeable, found, in_turn};
+use crate::name::TrailName;
+use crate::queries::TrailWrites;
 
 /// The most tags of a trail (CloudTrail API, AddTags).
 pub(super) const TAGS_MAX: usize = 50;

@@ -4,12 +4,13 @@ use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
 use strongroom_core::identity::Caller;
 use strongroom_core::storage::records::Millis;
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::timers;
 use strongroom_service_iam as iam;
 use strongroom_store::Expect;
 
 use crate as cloudtrail;
+use crate::name::TrailName;
 use crate::queries::{DeliveryQueries, DeliveryWrites};
 use crate::records::{LogPositionRecord, TrailDeliveryRecord};
 use crate::workbench::Bench;

@@ -10,13 +10,14 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::TrailRecord;
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::inputs::{self, Unsupported};
-use super::queries::{DeliveryQueries, DeliveryWrites};
+use super::queries::{DeliveryQueries, DeliveryWrites, TrailQueries, TrailWrites};
 use super::{TRAILS_PER_ACCOUNT_MAX, TRAILS_PER_REGION_MAX, changeable, encryption, in_turn, tags};
+use crate::name::{TrailName, check_name};
+use crate::records::TrailRecord;
 
 /// The most Regions whose delivery is forgotten in the commit that deletes or creates the trail.
 const DELIVERIES_AT_ONCE: usize = 200;
@@ -42,7 +43,7 @@ impl Operation for CreateTrail {
     }
 
     fn check(input: &CreateTrailRequest) -> Result<(), Refusal> {
-        strongroom_core::access::trails::check_name(input.name.as_str())?;
+        check_name(input.name.as_str())?;
         inputs::check_bucket(&input.s3_bucket_name)?;
         inputs::check_prefix(input.s3_key_prefix.as_ref())?;
         Unsupported::from(input).check()?;

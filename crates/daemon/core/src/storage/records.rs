@@ -18,13 +18,11 @@ mod oidc_providers;
 pub mod restores;
 mod secret_fields;
 pub mod secrets;
-mod selectors;
 mod series;
 mod service_keys;
 mod space_shares;
 pub mod standbys;
 pub mod text;
-mod trails;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::UnixMillis;
@@ -62,12 +60,6 @@ pub use series::{
 };
 pub use service_keys::ServiceKeyRecord;
 pub use space_shares::{SpaceShareRecord, SpaceSharesRecord};
-
-pub use selectors::{
-    AdvancedSelectorRecord, EventField, FieldSelectorRecord, PatternsRecord, ReadWrite,
-    SelectorRecord,
-};
-pub use trails::TrailRecord;
 
 /// A record with its version, which a commit that changes it must expect.
 #[derive(Clone, Debug)]
@@ -704,7 +696,6 @@ records!(
     AuditKeyRecord,
     MfaDeviceRecord,
     HeldDeviceRecord,
-    TrailRecord,
     OidcProviderRecord,
     DenialRecord,
     InstanceProfileRecord,

@@ -25,7 +25,6 @@ mod series;
 mod service_keys;
 mod space_shares;
 pub mod spans;
-mod trails;
 mod version;
 pub mod views;
 
@@ -56,7 +55,7 @@ use crate::storage::managed_keys;
 use crate::storage::records::{
     AccessKeyRecord, AccountRecord, AliasRecord, ClockRecord, EntityKind, KeyAliasRecord,
     KeyRecord, KeyUsageRecord, MaterialOwnerRecord, Millis, PolicyKind, PolicyRecord, Record,
-    Stored, TimerKind, TimerRecord, TrailRecord, text,
+    Stored, TimerKind, TimerRecord, text,
 };
 use crate::storage::scan::Listed;
 use crate::storage::secrets::{Secret, SecretName};
@@ -80,7 +79,6 @@ pub use policy_uses::PolicyUse;
 use revisions::Revisions;
 pub use series::{OWN_NAMESPACE, Series, Span};
 pub use space_shares::{ROW_BYTES, Reservation};
-pub use trails::{TRAILS_PER_ACCOUNT_MAX, TrailName};
 use views::{AllViews, Changed};
 
 // Together with the identity caches, these total about 1 GiB, or a quarter of the memory limit.
@@ -144,7 +142,7 @@ pub struct Repository {
     secrets: Cache<SecretName, Secret>,
     members: Cache<Vec<u8>, Erased>,
     views: AllViews,
-    data_trails: Cache<AccountId, Vec<TrailRecord>>,
+    data_trails: Cache<AccountId, Erased>,
     revisions: Revisions,
     damage: Damage,
     space_shares: space_shares::SpaceShares,

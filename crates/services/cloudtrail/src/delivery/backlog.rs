@@ -14,16 +14,16 @@ use strongroom_audit::Record;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::storage::records::TrailRecord;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
 
 use super::progress::{blocking, is_over};
 use super::reader::{self, Unread};
 use super::steps::{REGIONS_MAX, Wanted};
 use super::{Delivery, logs, rounds};
-use crate::queries::{DeliveryQueries, stream_records};
+use crate::name::TrailName;
+use crate::queries::{DeliveryQueries, TrailQueries, stream_records};
 use crate::records::LogPositionRecord as Position;
+use crate::records::TrailRecord;
 
 /// A recipient of audit records.
 #[derive(Clone, Debug, PartialEq, Eq)]

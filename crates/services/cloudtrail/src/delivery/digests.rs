@@ -13,12 +13,11 @@ use strongroom_audit::objects::DigestName;
 use strongroom_base::history::HistoryId;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::audit::keys::AuditKeys;
-use strongroom_core::storage::records::TrailRecord;
 use strongroom_crypto::digest::sha256;
 
 use super::sink::{Object, SinkError};
 use crate::records::{
-    DeliveredFileRecord, DigestRecord, PreviousDigestRecord, TrailDeliveryRecord,
+    DeliveredFileRecord, DigestRecord, PreviousDigestRecord, TrailDeliveryRecord, TrailRecord,
 };
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
 
 use super::Delivery;
 use super::progress::DeliveryContext;
 use super::rounds::{self, Delivered};
 use super::sink::Sink;
+use crate::name::TrailName;
+use crate::queries::TrailQueries;
 
 /// The most turns of one trail.
 const TURNS_MAX: usize = 64;

@@ -2,8 +2,6 @@
 //! retried; it never falls back to plaintext.
 
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::storage::records::TrailRecord;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
 use strongroom_envelope::{Draft, EncryptedDataKey, Suite};
 
@@ -11,6 +9,8 @@ use super::progress::blocking;
 use super::sink::{Object, Sink, SinkError, SseKms};
 use crate::dependents::used_key;
 use crate::encryption::{context, generate_data_key};
+use crate::name::TrailName;
+use crate::records::TrailRecord;
 
 /// The provider ID of KMS keyrings in the AWS Encryption SDK.
 const PROVIDER: &str = "aws-kms";

@@ -3,13 +3,14 @@
 use strongroom_core::failure::Failure;
 use strongroom_core::held_work::{HeldWork, Kind};
 use strongroom_core::storage::records::Stored;
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 
 use super::rounds;
 use super::steps::REGIONS_MAX;
-use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::name::TrailName;
+use crate::queries::{DeliveryQueries, DeliveryWrites, TrailQueries};
 use crate::reverts;
 
 pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {

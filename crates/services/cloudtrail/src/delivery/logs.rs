@@ -5,12 +5,11 @@ use std::path::Path;
 
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::storage::records::TrailRecord;
 use strongroom_core::unsealed::Core;
 
 use super::reader;
 use crate::copies::LogId;
-use crate::records::{LogProgressRecord, LogsRecord, TrailDeliveryRecord};
+use crate::records::{LogProgressRecord, LogsRecord, TrailDeliveryRecord, TrailRecord};
 
 /// The most other logs that a record remembers: twice the nodes that a cluster can have.
 const OTHERS_MAX: usize = 64;

@@ -12,8 +12,8 @@ use strongroom_base::id::Region;
 use strongroom_core::audit::log::LogPosition;
 use strongroom_core::audit::outbox;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::storage::records::{Stored, TrailRecord};
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::records::Stored;
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_store::Expect;
 
@@ -25,10 +25,11 @@ use super::steps::{self, Batch, REGIONS_MAX, Wanted};
 use crate::copies::files::{self, Extent};
 use crate::copies::sources::Source;
 use crate::copies::{self, LogId};
-use crate::queries::{DeliveryQueries, DeliveryWrites};
+use crate::name::TrailName;
+use crate::queries::{DeliveryQueries, DeliveryWrites, TrailQueries, TrailWrites};
 use crate::records::{
     DeliveredFileRecord, DeliveryStepRecord, DigestRecord, LogPositionRecord as Position,
-    PreviousDigestRecord, TrailDeliveryRecord,
+    PreviousDigestRecord, TrailDeliveryRecord, TrailRecord,
 };
 use crate::reverts;
 

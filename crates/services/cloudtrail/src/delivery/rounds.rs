@@ -9,7 +9,6 @@ use std::time::Duration;
 use strongroom_base::Instant;
 use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 use strongroom_store::Table;
@@ -19,7 +18,8 @@ use super::progress::{self, DeliveryContext, Next};
 use super::sink::Sink;
 use super::steps::REGIONS_MAX;
 use super::{Delivery, Pause, encryption};
-use crate::queries::DeliveryQueries;
+use crate::name::TrailName;
+use crate::queries::{DeliveryQueries, TrailQueries};
 use crate::records::TrailDeliveryRecord;
 
 /// The interval between checks for trails that are due.

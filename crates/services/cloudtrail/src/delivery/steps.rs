@@ -12,14 +12,15 @@ use strongroom_audit::objects::{self, LogName, UNIQUE_LENGTH};
 use strongroom_audit::{Record, Value, gzip};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::Region;
-use strongroom_core::storage::records::TrailRecord;
-use strongroom_core::storage::repository::TrailName;
 use strongroom_crypto::digest::sha256;
 
 use super::reader::{self, Stop, Unread};
 use super::sink::Object;
 use crate::encryption::{PRINCIPAL, TRAIL_ARN};
-use crate::records::{DeliveredFileRecord, LogPositionRecord as Position, TrailDeliveryRecord};
+use crate::name::TrailName;
+use crate::records::{
+    DeliveredFileRecord, LogPositionRecord as Position, TrailDeliveryRecord, TrailRecord,
+};
 
 /// The most events in one file.
 pub(super) const FILE_EVENTS_MAX: usize = 20_000;

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use strongroom_core::failure::Failure;
 use strongroom_core::runner::{self, Next, Routine};
-use strongroom_core::storage::repository::TrailName;
 use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding};
 
 use super::rounds;
+use crate::name::TrailName;
+use crate::queries::TrailQueries;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 

@@ -16,8 +16,8 @@ use strongroom_audit::gzip;
 use strongroom_base::UnixMillis;
 use strongroom_core::audit;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::{Millis, ReadWrite, SelectorRecord, TrailRecord};
-use strongroom_core::storage::repository::{Changes, TrailName};
+use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::progress::{self, DeliveryContext, Next, SETTLING};
@@ -26,8 +26,9 @@ use super::rounds::{Delivered, Rounds, deliver};
 use super::sink::{Object, PutFuture, Sink, SinkError};
 use super::{Delivery, Pause};
 use crate as cloudtrail;
-use crate::queries::{DeliveryQueries, DeliveryWrites};
-use crate::records::TrailDeliveryRecord;
+use crate::name::TrailName;
+use crate::queries::{DeliveryQueries, DeliveryWrites, TrailQueries, TrailWrites};
+use crate::records::{ReadWrite, SelectorRecord, TrailDeliveryRecord, TrailRecord};
 use crate::workbench::Bench;
 
 const HOUR: Duration = Duration::from_secs(3600);

@@ -16,7 +16,7 @@ use crate::identity::{
     second_factors, service_linked_roles,
 };
 use crate::storage::records::{self, PoliciesRecord, PolicyReference, TagRecord, UserRecord};
-use crate::storage::repository::{DeviceName, EntityName, TrailName};
+use crate::storage::repository::{DeviceName, EntityName};
 
 /// The actions for which iam:PermissionsBoundary is the current boundary of the user or role, so
 /// that a delegated administrator cannot exceed it. Actions that set a boundary see the new one
@@ -84,9 +84,6 @@ pub enum Entity<'i> {
     Concealed(&'i str, ResourceLookup),
     /// As `Named`, with a function that returns the resource's own condition keys.
     WithKeys(&'i str, ResourceLookup, KeysLookup),
-    /// A trail, by name in the Region called, or by ARN. Errors: InvalidTrailNameException,
-    /// CloudTrailARNInvalidException.
-    Trail(&'i str),
 }
 
 /// Looks up a resource by the id or ARN in a request. A missing resource still has an ARN, so that
@@ -245,7 +242,6 @@ impl Entity<'_> {
                 keys: keys(call, reference)?,
                 ..look_up(call, reference)?.into()
             }),
-            Self::Trail(reference) => trail(call, reference),
         }
     }
 }
@@ -368,21 +364,6 @@ fn holder(call: &Call<'_>, serial_number: &str) -> Result<Known, Failure> {
         Some(user) => Ok(of_user(call, &user.record)),
         None => mfa_device(call, serial_number),
     }
-}
-
-/// Looks up a trail and its tags. The tags of another account's trail are ignored.
-fn trail(call: &Call<'_>, reference: &str) -> Result<Known, Failure> {
-    let account = &call.caller.account;
-    let name = TrailName::parse(reference, account, &call.region)?;
-    let found = match name.account == *account {
-        true => call.core.records.trail(&name)?,
-        false => None,
-    };
-    Ok(Known {
-        arn: name.arn(),
-        tags: found.map_or_else(Vec::new, |trail| trail.record.tags),
-        ..Known::default()
-    })
 }
 
 fn oidc_provider(call: &Call<'_>, arn: &str) -> Result<Known, Failure> {

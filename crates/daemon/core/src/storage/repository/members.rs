@@ -4,9 +4,10 @@ use std::any::Any;
 use std::hash::Hash;
 use std::sync::Arc;
 
+use strongroom_base::id::AccountId;
 use strongroom_base::memory;
 
-use super::Repository;
+use super::{Changes, Invalidation, Repository};
 use crate::failure::{Cause, Failure};
 use crate::storage::cache::Cache;
 
@@ -15,7 +16,7 @@ pub(super) type Erased = dyn Any + Send + Sync;
 
 impl Repository {
     /// Returns the cached `member` of `group`, or calls `read`. Every commit that changes it must
-    /// name it with [`Changes::indexing`](super::Changes::indexing), which reaches all nodes.
+    /// name it with [`Changes::indexing`], which reaches all nodes.
     pub fn member<V: Any + Send + Sync>(
         &self,
         group: &str,
@@ -23,6 +24,23 @@ impl Repository {
         read: impl FnOnce() -> Result<Option<V>, Failure>,
     ) -> Result<Option<Arc<V>>, Failure> {
         cached_erased(&self.members, &cache_key(group, member), read)
+    }
+
+    /// Returns the cached trails of `account`, or calls `read`. Every commit that changes one must
+    /// name the account with [`Changes::invalidating_trails`].
+    pub fn cached_trails<V: Any + Send + Sync>(
+        &self,
+        account: &AccountId,
+        read: impl FnOnce() -> Result<Option<V>, Failure>,
+    ) -> Result<Option<Arc<V>>, Failure> {
+        cached_erased(&self.data_trails, account, read)
+    }
+}
+
+impl Changes {
+    /// Invalidates the cached trails of `account` on every node.
+    pub fn invalidating_trails(self, account: AccountId) -> Self {
+        self.touching(Invalidation::Trails(account))
     }
 }
 

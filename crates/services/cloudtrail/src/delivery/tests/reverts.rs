@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::log::segments;
-use strongroom_core::storage::records::{Millis, TrailRecord};
-use strongroom_core::storage::repository::TrailName;
+use strongroom_core::storage::records::Millis;
 
 use super::{Bucket, HOUR, bench, call, delivery_to, drain, put, trail};
 use crate::copies::files::Extent;
@@ -17,6 +16,8 @@ use crate::delivery::progress::{self, DeliveryContext, Next};
 use crate::delivery::rounds::{Delivered, deliver};
 use crate::delivery::sink::Sink;
 use crate::delivery::takeover;
+use crate::name::TrailName;
+use crate::records::TrailRecord;
 use crate::workbench::Bench;
 
 const REGION: &str = "us-east-1";

@@ -1,6 +1,7 @@
 use strongroom_base::hex;
+use strongroom_core::storage::records::Record;
 
-use super::super::{EventField, FieldSelectorRecord, PatternsRecord, ReadWrite, Record};
+use super::super::{EventField, FieldSelectorRecord, PatternsRecord, ReadWrite};
 use super::*;
 
 fn trail() -> TrailRecord {

@@ -1,10 +1,11 @@
-//! Stored trails of CloudTrail.
+//! The stored form of a trail.
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::Event;
 use strongroom_base::id::{AccountId, Region};
+use strongroom_core::storage::records::{Millis, TagRecord, text};
 
-use super::{AdvancedSelectorRecord, Millis, SelectorRecord, TagRecord, text};
+use super::{AdvancedSelectorRecord, SelectorRecord};
 
 /// A trail.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -5,13 +5,53 @@ use strongroom_aws::error::{CloudTrailException, Refusal};
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::id::{AccountId, Region};
 
-use crate::storage::repository::TrailName;
+use crate::records::TrailRecord;
 
 /// The shortest and the longest name, in characters (CloudTrail API, CreateTrail).
 const NAME_CHARACTERS_MIN: usize = 3;
 const NAME_CHARACTERS_MAX: usize = 128;
 
+/// The account, home Region and name that identify a trail.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TrailName {
+    /// The owning account.
+    pub account: AccountId,
+    /// The Region it was created in.
+    pub home: Region,
+    /// Its name.
+    pub name: String,
+}
+
 impl TrailName {
+    /// Returns the name of the trail that `record` describes.
+    pub fn of(record: &TrailRecord) -> Self {
+        Self {
+            account: record.account,
+            home: record.home.clone(),
+            name: record.name.clone(),
+        }
+    }
+
+    /// Its ARN (Service Authorization Reference, AWS CloudTrail: trail).
+    pub fn arn(&self) -> String {
+        let Self {
+            account,
+            home,
+            name,
+        } = self;
+        let partition = home.partition();
+        format!("arn:{partition}:cloudtrail:{home}:{account}:trail/{name}")
+    }
+
+    /// Returns the parts of its stored name, which also begin the names of its deliveries.
+    pub fn components(&self) -> [&[u8]; 3] {
+        [
+            self.account.as_str().as_bytes(),
+            self.home.as_str().as_bytes(),
+            self.name.as_bytes(),
+        ]
+    }
+
     /// Parses `reference`, which is a trail name in this Region or an ARN. Errors:
     /// InvalidTrailNameException, CloudTrailARNInvalidException.
     pub fn parse(reference: &str, account: &AccountId, region: &Region) -> Result<Self, Refusal> {
