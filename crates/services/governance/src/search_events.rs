@@ -12,6 +12,7 @@ use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_certificates::acm::certificates::names;
 use strongroom_service_cloudtrail::search;
+use strongroom_service_kms::queries::KeyStoreQueries;
 
 use super::search_keys::Aliases;
 use crate::explain::Resource;

@@ -5,10 +5,12 @@ use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::held_work::{HeldWork, Kind};
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{TimerKind, TimerRecord};
-use strongroom_core::storage::repository::{Changes, KeyStoreName};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::unsealed::Core;
 use strongroom_store::Table;
+
+use crate::queries::KeyStoreQueries;
 
 /// Reads the stored timers, because their index in memory may be incomplete.
 pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
@@ -37,7 +39,7 @@ pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failu
         work.skip_damage(&name.arn(), result)?;
     }
     for store in core.records.all_key_stores()? {
-        for discarded in core.records.discarded_hsm_keys(&KeyStoreName::of(&store))? {
+        for discarded in core.records.discarded_hsm_keys(&store.full_name())? {
             let material = format!(
                 "the material of key {} in {}",
                 discarded.record.key, store.id

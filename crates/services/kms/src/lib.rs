@@ -36,8 +36,10 @@ mod needs;
 mod paging;
 pub(crate) mod policies;
 mod public_keys;
+pub mod queries;
 mod random;
 mod recipient;
+pub mod records;
 pub mod recovery;
 mod rotation;
 mod signing;
@@ -70,6 +72,7 @@ pub static DEFINITION: Definition = Definition {
     health: health::findings,
     held_work: |core, work| Box::pin(held_work::review(core, work)),
     dependents: &[dependents::GRANTS, dependents::REPLICAS],
+    records: records::ALL,
     needs: needs::NEEDS,
     events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])

@@ -21,6 +21,7 @@ use strongroom_core::threads::locks::LockClass;
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_certificates::acm_pca::authority_of_key;
+use strongroom_service_kms::queries::KeyStoreQueries;
 use strongroom_service_s3::dependents::remember_recovered_key;
 use strongroom_store::{Cursor, Expect, Table};
 
@@ -371,7 +372,7 @@ fn join_key_store(
             if let Some(id) = backing_key.external_id()
                 && !records.is_external_key_in_use(&name, id)? =>
         {
-            Ok(changes.join_key_store(&store, record))
+            Ok(changes.join_key_store(&store.name, store.version, record))
         }
         (BackingKey::External(_) | BackingKey::Token(_), _) => refuse(
             "its key store was deleted, or its external key belongs to another KMS key; use the key \

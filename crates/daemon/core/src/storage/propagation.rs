@@ -21,7 +21,7 @@ pub struct Propagation {
 
 impl Propagation {
     /// Returns the state of a record that was just read from `table`.
-    pub(super) fn new(table: Table) -> Self {
+    pub fn new(table: Table) -> Self {
         Self {
             table,
             is_complete: AtomicBool::new(false),

@@ -72,7 +72,7 @@ pub use grants::Retiring;
 use grants::{Granted, GranteeName};
 use identities::{Entities, InvalidatedEntity, table};
 pub use identities::{EntityName, EntityRecord};
-pub use key_stores::{KeyStore, KeyStoreName};
+pub use key_stores::KeyStoreName;
 use members::Erased;
 pub use mfa_devices::DeviceName;
 pub use policy_uses::PolicyUse;
@@ -138,7 +138,7 @@ pub struct Repository {
     counts: Counts,
     grantees: Cache<GranteeName, Granted>,
     buckets: Cache<String, Bucket>,
-    key_stores: Cache<KeyStoreName, KeyStore>,
+    key_stores: Cache<KeyStoreName, Erased>,
     secrets: Cache<SecretName, Secret>,
     members: Cache<Vec<u8>, Erased>,
     views: AllViews,

@@ -7,11 +7,12 @@ use strongroom_base::id::AccountId;
 use strongroom_core::access::authorize::key_reads::KeyFacts;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::{KeyName, wire_state};
-use strongroom_core::storage::records::key_stores::ConnectionState;
 use strongroom_core::storage::records::{KeyRecord, KeyState, Millis};
 use strongroom_core::storage::repository::{KeyStoreName, Repository};
 use strongroom_core::unsealed::Core;
 use strongroom_policy::StatementPool;
+use strongroom_service_kms::queries::KeyStoreQueries;
+use strongroom_service_kms::records::ConnectionState;
 
 use super::budget::Budget;
 

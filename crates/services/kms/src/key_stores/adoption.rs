@@ -3,9 +3,8 @@
 
 use strongroom_aws::error::KmsException;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
-use strongroom_core::storage::records::key_stores::{TokenKey, TokenSettings};
+use strongroom_core::storage::records::key_stores::TokenKey;
 use strongroom_core::storage::records::{KeyRecord, MaterialRecord};
-use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::slot::split_destroyable;
@@ -14,6 +13,8 @@ use strongroom_token_api::refusal::Code;
 use strongroom_token_api::seal::Wrapped;
 
 use super::token::{Token, TokenError};
+use crate::queries::KeyStore;
+use crate::records::TokenSettings;
 
 /// Tests the key that is offered as `id`, and adds its material to `record`.
 pub(super) async fn adopt(

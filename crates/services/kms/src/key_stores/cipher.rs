@@ -13,10 +13,7 @@ use strongroom_core::failure::{Cause, Failure, refuse, refuse_with};
 use strongroom_core::key_process::CallError;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::MaterialRecord;
-use strongroom_core::storage::records::key_stores::{
-    Backend, BackingKey, ConnectionState, KeyStoreLink,
-};
-use strongroom_core::storage::repository::KeyStore;
+use strongroom_core::storage::records::key_stores::{BackingKey, KeyStoreLink};
 use strongroom_crypto::cms;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::Code;
@@ -34,6 +31,8 @@ use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{find, require_available_in, require_state, store_of};
 use super::token::{Token, TokenError};
 use crate::cryptography::{await_reply, refusal};
+use crate::queries::KeyStore;
+use crate::records::{Backend, ConnectionState};
 
 /// A plaintext, or its encryption for a recipient.
 type Plaintext = Secret<Vec<u8>>;

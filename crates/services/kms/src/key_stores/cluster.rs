@@ -9,10 +9,7 @@ use strongroom_base::Secret;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::records::SecretText;
-use strongroom_core::storage::records::key_stores::{
-    ClusterSettings, ConnectionState, PasswordState,
-};
-use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
+use strongroom_core::storage::repository::KeyStoreName;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::application::{self as api, Role};
@@ -25,6 +22,9 @@ use strongroom_service_cloudhsm::queries::HsmQueries;
 use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_service_cloudhsm::records::HsmClusterRecord;
 use strongroom_service_cloudhsm::{self as cloudhsm, health};
+
+use crate::queries::{KeyStore, KeyStoreQueries};
+use crate::records::{ClusterSettings, ConnectionState, PasswordState};
 
 const USER: &str = "kmsuser";
 

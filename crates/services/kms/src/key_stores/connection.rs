@@ -7,15 +7,16 @@ use strongroom_aws::kms::{
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::key_stores::ConnectionState::{
-    self, Connected, Connecting, Disconnected, Disconnecting, Failed,
-};
-use strongroom_core::storage::records::key_stores::KeyStoreRecord;
-use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
 
 use super::monitor;
 use super::rules::{find, require_state};
+use crate::queries::{KeyStore, KeyStoreWrites};
+use crate::records::ConnectionState::{
+    self, Connected, Connecting, Disconnected, Disconnecting, Failed,
+};
+use crate::records::KeyStoreRecord;
 
 /// KMS API, ConnectCustomKeyStore.
 pub(crate) struct ConnectCustomKeyStore;

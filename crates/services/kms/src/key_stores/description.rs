@@ -18,13 +18,13 @@ use strongroom_base::Secret;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::key::{Key, wire_date};
-use strongroom_core::storage::records::key_stores::{Backend, KeyStoreRecord, ProxySettings};
-use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::KEY_STORES_MAX;
 
 use super::rules::{is_unavailable, not_found, store_of, wire_state};
 use crate::paging::{self, List};
+use crate::queries::{KeyStore, KeyStoreQueries};
+use crate::records::{Backend, KeyStoreRecord, ProxySettings};
 
 /// The list ID that ties a paging marker to this list.
 const KEY_STORES_LIST: u8 = 12;
@@ -73,7 +73,7 @@ impl Operation for DescribeCustomKeyStores {
         let (page, next_marker) = list.page(&stores, |it| &it.id, input.marker.as_ref(), limit)?;
         let mut entries = Vec::with_capacity(page.len());
         for listed in &page {
-            let store = call.core.records.key_store(&KeyStoreName::of(listed))?;
+            let store = call.core.records.key_store(&listed.full_name())?;
             let store = store.ok_or(Failure::Conflict)?;
             call.core.records.propagate(&store.propagation).await;
             entries.push(entry(&store.record));

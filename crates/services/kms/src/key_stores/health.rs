@@ -7,14 +7,15 @@ use std::time::Duration;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::key_stores::{Backend, ConnectionState, KeyStoreRecord};
-use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
+use strongroom_core::storage::repository::KeyStoreName;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
 use strongroom_health::{Board, Condition, Finding};
 
 use super::proxy;
 use super::token::Token;
+use crate::queries::{KeyStore, KeyStoreQueries};
+use crate::records::{Backend, ConnectionState, KeyStoreRecord};
 
 /// A backend is reported once it has failed this many checks in a row.
 const FAILURES_REPORTED: u8 = 3;
@@ -34,7 +35,7 @@ pub(crate) fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
         findings.extend(finding.map(|finding| finding.in_account(record.account)));
         // Only the leader destroys material.
         if core.lead().is_some()
-            && let Some(store) = core.records.key_store(&KeyStoreName::of(&record))?
+            && let Some(store) = core.records.key_store(&record.full_name())?
         {
             findings.extend(store.clients.get::<Board>().findings());
         }
@@ -46,7 +47,7 @@ pub(crate) fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
 pub(crate) fn start_probes(core: &Arc<Core>) -> Result<(), Failure> {
     for record in core.records.all_key_stores()? {
         if record.state == ConnectionState::Connected {
-            strongroom_workers::spawn(probe(Arc::downgrade(core), KeyStoreName::of(&record)));
+            strongroom_workers::spawn(probe(Arc::downgrade(core), record.full_name()));
         }
     }
     Ok(())
@@ -75,7 +76,7 @@ pub(super) fn record_destruction(store: &KeyStore, refused: Option<String>) {
 }
 
 fn inspect(core: &Core, record: &KeyStoreRecord) -> Result<Option<Finding>, Failure> {
-    let name = KeyStoreName::of(record);
+    let name = record.full_name();
     let subject = format!(
         "the custom key store {} of account {} in {}",
         record.id, record.account, record.region

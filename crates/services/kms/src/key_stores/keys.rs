@@ -10,11 +10,9 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse, refuse_with};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::key_stores::{
-    Backend, BackingKey, ClusterSettings, ConnectionState, KeyStoreLink, TokenKey, TokenSettings,
-};
+use strongroom_core::storage::records::key_stores::{BackingKey, KeyStoreLink, TokenKey};
 use strongroom_core::storage::records::{KeyOrigin, KeyRecord, KeySpec, KeyUsage, MaterialRecord};
-use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_service_cloudhsm::crypto_user::UserError;
@@ -25,6 +23,8 @@ use super::proxy::{ExternalKey, ProxyError};
 use super::rules::{lookup, require_absent, require_state, required};
 use super::token::{Token, TokenError};
 use super::{adoption, signer};
+use crate::queries::KeyStore;
+use crate::records::{Backend, ClusterSettings, ConnectionState, TokenSettings};
 
 /// A key that has been prepared in its store, but is not yet committed.
 pub(crate) struct NewKey(Arc<KeyStore>);
@@ -131,7 +131,7 @@ impl NewKey {
 
     /// Adds the key to its store.
     pub(crate) fn join(&self, changes: Changes, record: &KeyRecord) -> Changes {
-        changes.join_key_store(&self.0, record)
+        changes.join_key_store(&self.0.name, self.0.version, record)
     }
 
     /// Destroys the HSM key of a KMS key whose commit has certainly failed.

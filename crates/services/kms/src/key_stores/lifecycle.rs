@@ -11,15 +11,16 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::key_stores::ConnectionState::{Connected, Disconnected};
-use strongroom_core::storage::records::key_stores::KeyStoreRecord;
-use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas;
 use strongroom_store::Expect;
 
 use super::rules::{find, lock_stores, require_state};
 use super::settings;
+use crate::queries::{KeyStore, KeyStoreQueries, KeyStoreWrites};
+use crate::records::ConnectionState::{Connected, Disconnected};
+use crate::records::KeyStoreRecord;
 
 /// The number of hexadecimal digits in an id.
 const ID_DIGITS: usize = 17;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::runner::{Next, Routine, release};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::key_stores::{Backend, BackingKey, ConnectionState};
+use strongroom_core::storage::records::key_stores::BackingKey;
 use strongroom_core::storage::repository::KeyStoreName;
 use strongroom_core::unsealed::Core;
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
@@ -19,6 +19,8 @@ use strongroom_store::Cursor;
 use strongroom_token_api::protocol::KeyName as ObjectName;
 
 use super::token::Token;
+use crate::queries::KeyStoreQueries;
+use crate::records::{Backend, ConnectionState, KeyStoreRecord};
 
 pub(crate) const JOB: &str = "the inventory of token keys";
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
@@ -88,7 +90,7 @@ async fn round(
         _ => return Ok(()),
     };
     let (mut previous, mut result) = (take(inventories), Ok(()));
-    for name in stores.iter().map(KeyStoreName::of) {
+    for name in stores.iter().map(KeyStoreRecord::full_name) {
         let mut inventory = previous.remove(&name).unwrap_or_default();
         let batch = service
             .upgrade()

@@ -15,10 +15,7 @@ use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::records::key_stores::{
-    Backend, ConnectionState, KeyStoreRecord, PasswordState,
-};
-use strongroom_core::storage::repository::{Changes, KeyStore, KeyStoreName};
+use strongroom_core::storage::repository::{Changes, KeyStoreName};
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::crypto_user::UserError;
@@ -26,6 +23,8 @@ use strongroom_store::{Expect, StoreError};
 use tokio::time::Instant;
 
 use super::{cluster, proxy};
+use crate::queries::{KeyStore, KeyStoreQueries, KeyStoreWrites};
+use crate::records::{Backend, ConnectionState, KeyStoreRecord, PasswordState};
 use connect::connect_cluster;
 use token::{connect_token, destroy_token_keys};
 use watch::watch_cluster;
@@ -69,7 +68,7 @@ pub(crate) fn tick(core: &Arc<Core>) -> Result<(), Failure> {
             (ConnectionState::Connected, Backend::Cluster(_) | Backend::Token(_)) => {}
             _ => continue,
         }
-        let name = KeyStoreName::of(&record);
+        let name = record.full_name();
         if progress.busy.insert(name.clone()) {
             strongroom_workers::spawn(run(Arc::clone(core), name));
         }

@@ -15,8 +15,6 @@ use strongroom_aws::sigv4::{Credentials, sign};
 use strongroom_base::Secret;
 use strongroom_base::id::Region;
 use strongroom_core::call::Call;
-use strongroom_core::storage::records::key_stores::ProxySettings;
-use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::unsealed::{Core, XksEndpoint};
 use strongroom_crypto::digest::sha256;
@@ -27,6 +25,9 @@ use strongroom_xks::{
 use tokio::time::timeout;
 
 use stalls::Stalls;
+
+use crate::queries::KeyStore;
+use crate::records::ProxySettings;
 
 pub(super) use errors::ProxyError;
 

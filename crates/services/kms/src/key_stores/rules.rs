@@ -11,10 +11,13 @@ use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::request::lock_and_reauthorize;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
-use strongroom_core::storage::records::key_stores::{Backend, ConnectionState, KeyStoreLink};
-use strongroom_core::storage::repository::{KeyStore, KeyStoreName};
+use strongroom_core::storage::records::key_stores::KeyStoreLink;
+use strongroom_core::storage::repository::KeyStoreName;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_core::unsealed::Core;
+
+use crate::queries::{KeyStore, KeyStoreQueries};
+use crate::records::{Backend, ConnectionState};
 
 /// Locks the stores of an account in a Region, whose names, clusters and URIs must differ.
 const STORES_LOCK: LockClass = LockClass("kms:key-stores");

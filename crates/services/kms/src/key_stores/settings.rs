@@ -11,17 +11,17 @@ use strongroom_aws::text;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::storage::records::SecretText;
-use strongroom_core::storage::records::key_stores::{
-    Backend, ClusterSettings, ConnectionState, KeyStoreRecord, PasswordState, ProxySettings,
-    TokenSettings, VpcService,
-};
-use strongroom_core::storage::repository::KeyStore;
 use strongroom_service_cloudhsm::records::{HsmClusterRecord, HsmIdentityRecord};
 
 use super::cluster::{active_cluster, require_redundancy};
 use super::proxy::{self, ProxyError};
 use super::rules::{require_absent, require_state, required};
 use super::token;
+use crate::queries::KeyStore;
+use crate::records::{
+    Backend, ClusterSettings, ConnectionState, KeyStoreRecord, PasswordState, ProxySettings,
+    TokenSettings, VpcService,
+};
 
 /// Lists the proxy members of either request, each with whether it is present.
 macro_rules! proxy_members {

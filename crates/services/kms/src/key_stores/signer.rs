@@ -7,9 +7,8 @@ use strongroom_aws::error::KmsException;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse};
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::records::key_stores::{Backend, BackingKey, TokenKey};
+use strongroom_core::storage::records::key_stores::{BackingKey, TokenKey};
 use strongroom_core::storage::records::{KeySpec, KeyUsage};
-use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::unsealed::Core;
 use strongroom_crypto::hash;
 use strongroom_crypto::signature::{self, Curve, Hash, Input, RsaPadding, Scheme};
@@ -19,6 +18,8 @@ use strongroom_workers::BoxFuture;
 
 use super::rules::{require_available_in, store_of};
 use super::token::{Token, TokenError};
+use crate::queries::KeyStore;
+use crate::records::Backend;
 
 /// A signing key in the token of a connected store.
 pub struct TokenSigner<'k> {

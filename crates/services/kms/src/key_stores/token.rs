@@ -14,8 +14,6 @@ use std::time::Duration;
 
 use strongroom_base::Secret;
 use strongroom_base::id::AccountId;
-use strongroom_core::storage::records::key_stores::TokenSettings;
-use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::threads::log_limit::LogLimit;
 use strongroom_core::threads::queue::{Queue as Turns, Resource};
 use strongroom_core::threads::sharded::locked;
@@ -32,6 +30,9 @@ use tokio::time::timeout;
 pub(super) use errors::TokenError;
 use link::Link;
 use queue::Queue;
+
+use crate::queries::KeyStore;
+use crate::records::TokenSettings;
 
 /// The time for one operation, from the start of its turn.
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);

@@ -3,9 +3,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::key_stores::{
-    Backend, BackingKey, ConnectionState, KeyStoreLink, KeyStoreRecord, TokenKey, TokenSettings,
-};
+use strongroom_core::storage::records::key_stores::{BackingKey, KeyStoreLink, TokenKey};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::TokenSocket;
 use strongroom_key_protocol::command::GetStatus;
@@ -15,6 +13,8 @@ use strongroom_workbench::queues::{fill, waits};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{UnixListener, UnixStream};
 
+use crate::queries::KeyStoreWrites;
+use crate::records::{Backend, ConnectionState, KeyStoreRecord, TokenSettings};
 use crate::workbench::Bench;
 
 async fn create_key(bench: &Bench, input: Value) -> Value {

@@ -1,6 +1,7 @@
-//! Custom key stores, which are cached because each use of their keys reads them, and the index of
-//! their keys.
+//! The index of the keys in custom key stores, which the deletion of a key updates, and the cache in
+//! which the KMS service keeps the stores.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use minicbor::{Decode, Encode};
@@ -8,15 +9,14 @@ use strongroom_base::hex;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
-use super::{Changes, Invalidation, Repository, cached};
+use super::members::cached_erased;
+use super::{Changes, Invalidation, Repository};
 use crate::failure::Failure;
-use crate::storage::propagation::Propagation;
 use crate::storage::records::key_stores::{
-    BackingKey, DiscardedHsmKeyRecord, KeyStoreKeyRecord, KeyStoreLink, KeyStoreRecord,
+    BackingKey, DiscardedHsmKeyRecord, KeyStoreKeyRecord, KeyStoreLink,
 };
 use crate::storage::records::{KeyRecord, Stored, text};
 use crate::storage::scan::Listed;
-use crate::threads::extensions::Extensions;
 
 /// The number of records per read.
 const PAGE_SIZE: usize = 100;
@@ -32,26 +32,7 @@ pub struct KeyStoreName {
     pub id: String,
 }
 
-/// One version of a store.
-pub struct KeyStore {
-    pub name: KeyStoreName,
-    pub version: u64,
-    pub record: KeyStoreRecord,
-    /// Whether every node has this version.
-    pub propagation: Propagation,
-    /// The state of its clients, such as a login. Any change of the store discards it.
-    pub clients: Extensions,
-}
-
 impl KeyStoreName {
-    pub fn of(record: &KeyStoreRecord) -> Self {
-        Self {
-            account: record.account,
-            region: record.region.clone(),
-            id: record.id.clone(),
-        }
-    }
-
     /// Returns the name of the store that contains a key.
     pub fn of_key(key: &KeyRecord, link: &KeyStoreLink) -> Self {
         Self {
@@ -70,7 +51,8 @@ impl KeyStoreName {
         .map(str::as_bytes)
     }
 
-    fn store_name(&self) -> Name {
+    /// Returns the name of the store's record.
+    pub fn store_name(&self) -> Name {
         Name::new(Table::KeyStores, &self.components())
     }
 
@@ -81,43 +63,14 @@ impl KeyStoreName {
 }
 
 impl Repository {
-    pub fn key_store(&self, name: &KeyStoreName) -> Result<Option<Arc<KeyStore>>, Failure> {
-        cached(&self.key_stores, name, || {
-            let found = self.read::<KeyStoreRecord>(&name.store_name())?;
-            Ok(found.map(|Stored { version, record }| KeyStore {
-                name: name.clone(),
-                version,
-                record,
-                propagation: Propagation::new(Table::KeyStores),
-                clients: Extensions::default(),
-            }))
-        })
-    }
-
-    /// Returns the stores of an account in a Region.
-    pub fn key_stores(
+    /// Returns the cached store, or calls `read`. Every commit that changes it must name it with
+    /// [`Changes::invalidating_key_store`].
+    pub fn cached_key_store<V: Any + Send + Sync>(
         &self,
-        account: &AccountId,
-        region: &Region,
-    ) -> Result<Vec<KeyStoreRecord>, Failure> {
-        let leading = &[account.as_str().as_bytes(), region.as_str().as_bytes()];
-        let (mut all, mut after) = (Vec::new(), None);
-        loop {
-            let page = self.list(Table::KeyStores, leading, after.as_ref(), PAGE_SIZE)?;
-            all.extend(page.records);
-            after = page.next;
-            if after.is_none() {
-                return Ok(all);
-            }
-        }
-    }
-
-    /// Returns the readable stores of all accounts.
-    pub fn all_key_stores(&self) -> Result<Vec<KeyStoreRecord>, Failure> {
-        Ok(self
-            .all_readable(Table::KeyStores)?
-            .without_versions()
-            .records)
+        name: &KeyStoreName,
+        read: impl FnOnce() -> Result<Option<V>, Failure>,
+    ) -> Result<Option<Arc<V>>, Failure> {
+        cached_erased(&self.key_stores, name, read)
     }
 
     /// Returns whether a store contains a key in any state.
@@ -158,29 +111,23 @@ impl Repository {
 }
 
 impl Changes {
-    pub fn put_key_store(self, expect: Expect, record: &KeyStoreRecord) -> Self {
-        let name = KeyStoreName::of(record);
-        self.put(name.store_name(), expect, record)
-            .touching(Invalidation::KeyStore(name))
+    /// Invalidates the cached store on every node.
+    pub fn invalidating_key_store(self, store: KeyStoreName) -> Self {
+        self.touching(Invalidation::KeyStore(store))
     }
 
-    pub fn delete_key_store(self, store: &KeyStore) -> Self {
-        self.delete(store.name.store_name(), store.version)
-            .touching(Invalidation::KeyStore(store.name.clone()))
-    }
-
-    /// Adds a new key to its store, which must be unchanged.
-    pub fn join_key_store(mut self, store: &KeyStore, key: &KeyRecord) -> Self {
+    /// Adds a new key to its store, which must still have this `version`.
+    pub fn join_key_store(self, store: &KeyStoreName, version: u64, key: &KeyRecord) -> Self {
         let Some(link) = &key.key_store else {
             return self;
         };
-        let unchanged = Expect::At(store.version);
-        self.transaction = self.transaction.read(store.name.store_name(), unchanged);
-        let name = store
-            .name
-            .member_name(Table::KeyStoreKeys, member(key, link));
+        let name = store.member_name(Table::KeyStoreKeys, member(key, link));
         let key = key.id.clone();
-        self.put(name, Expect::Absent, &KeyStoreKeyRecord { key })
+        self.relying_on(store.store_name(), version).put(
+            name,
+            Expect::Absent,
+            &KeyStoreKeyRecord { key },
+        )
     }
 
     /// Removes a deleted key from its store, if it has one, and discards its HSM key.

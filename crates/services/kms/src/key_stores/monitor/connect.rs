@@ -6,10 +6,6 @@ use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_base::{Secret, hex};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::SecretText;
-use strongroom_core::storage::records::key_stores::{
-    Backend, ClusterSettings, ConnectionState, KeyStoreRecord, PasswordState,
-};
-use strongroom_core::storage::repository::KeyStore;
 use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::crypto_user::UserError;
 use strongroom_service_cloudhsm::health;
@@ -18,6 +14,8 @@ use tokio::time::Instant;
 
 use super::{fail, lasting_error, save, set_state};
 use crate::key_stores::cluster::{Cluster, cluster_name};
+use crate::queries::{KeyStore, KeyStoreQueries};
+use crate::records::{Backend, ClusterSettings, ConnectionState, KeyStoreRecord, PasswordState};
 
 /// How long a connection attempt waits for an HSM, which may be restarting.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);

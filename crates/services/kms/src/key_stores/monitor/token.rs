@@ -2,13 +2,14 @@
 
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::records::key_stores::{ConnectionState, TokenSettings};
-use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 
 use super::{commit, fail, set_state};
 use crate::key_stores::health::record_destruction;
 use crate::key_stores::token::Token;
+use crate::queries::KeyStore;
+use crate::records::{ConnectionState, TokenSettings};
 
 pub(super) async fn connect_token(
     core: &Core,

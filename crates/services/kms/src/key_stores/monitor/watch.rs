@@ -5,8 +5,7 @@ use std::sync::Mutex;
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::records::key_stores::ClusterSettings;
-use strongroom_core::storage::repository::{Changes, KeyStore};
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::error::ErrorCode;
@@ -15,6 +14,8 @@ use strongroom_service_cloudhsm::crypto_user::UserError;
 use super::{commit, fail, lasting_error};
 use crate::key_stores::cluster::Cluster;
 use crate::key_stores::health::{record_check, record_destruction};
+use crate::queries::KeyStore;
+use crate::records::ClusterSettings;
 
 /// The failed logins of `kmsuser` in the last two rounds, the older first.
 #[derive(Default)]
