@@ -15,6 +15,7 @@ use strongroom_base::{Env, Secret};
 use strongroom_core::audit::log::AuditOptions;
 use strongroom_core::key_process::Program;
 use strongroom_core::state::AccountRule;
+use strongroom_core::threads::extensions::Extensions;
 use strongroom_core::threads::workers::Threads;
 use strongroom_core::unsealed::Settings;
 use strongroom_server::development::Development;
@@ -180,7 +181,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), BoxEr
     let (faults, now) = (faults.transpose()?, arguments.now.as_deref());
     let development = Development::new(&env, faults.as_ref(), now)?;
     let development = development.with_seed(seed::read(&arguments.seed)?);
-    let rotation_functions = arguments.rotation.open()?;
+    let sections = Extensions::default().with(arguments.rotation.open()?);
     let console = arguments.console.listen()?;
     let xks_proxy = arguments.xks_proxy.as_deref();
     let xks_proxy = xks_proxy.map(|path| config::read_xks_proxy(path)?.open());
@@ -234,7 +235,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), BoxEr
             services: services.iter().map(|(name, _)| name.clone()).collect(),
             strictness: arguments.strict_audit.into(),
             quotas: None,
-            rotation_functions,
+            sections: Arc::new(sections),
             webhooks,
             audit_watcher: None,
             has_crl_listener: false,

@@ -1,13 +1,12 @@
 //! The `[[rotation]]` tables of the configuration, and the `--rotation` option of `strongroom dev`.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
 use strongroom_base::Secret;
-use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
 use strongroom_http_client::{Endpoint, roots};
+use strongroom_service_secretsmanager::rotation_functions::{FunctionOptions, RotationFunctions};
 
 use crate::BoxError;
 use crate::config::delivery::read_secret;
@@ -45,7 +44,7 @@ pub(crate) struct RotationArguments {
 
 impl RotationArguments {
     /// Returns the functions on the command line.
-    pub(crate) fn open(&self) -> Result<Arc<RotationFunctions>, BoxError> {
+    pub(crate) fn open(&self) -> Result<RotationFunctions, BoxError> {
         let mut functions = self.rotation.clone();
         for function in &mut functions {
             function.token_file.clone_from(&self.rotation_token_file);
@@ -98,7 +97,7 @@ impl Function {
 }
 
 /// Checks the functions and reads their files. Nothing is sent.
-pub(crate) fn open(configured: &[Function]) -> Result<Arc<RotationFunctions>, BoxError> {
+pub(crate) fn open(configured: &[Function]) -> Result<RotationFunctions, BoxError> {
     let mut functions = RotationFunctions::default();
     for one in configured {
         let added = one
@@ -106,7 +105,7 @@ pub(crate) fn open(configured: &[Function]) -> Result<Arc<RotationFunctions>, Bo
             .and_then(|options| Ok(functions.add(options)?));
         added.map_err(|error| format!("rotation function {:?}: {error}", one.function))?;
     }
-    Ok(Arc::new(functions))
+    Ok(functions)
 }
 
 fn parse_option(text: &str) -> Result<Function, &'static str> {

@@ -1,6 +1,7 @@
 //! Calls AWS's APIs as any customer does: HTTP(S) requests signed with access keys, to Strongroom, AWS or whoever else
 //! speaks them. It has no other way in, follows no redirects, and tells nobody a secret access key.
 
+mod bearer;
 mod endpoint;
 pub mod exchange;
 mod flow;
@@ -11,6 +12,7 @@ mod s3;
 mod tls;
 pub mod uncopied;
 
+pub use bearer::bearer;
 pub use endpoint::{Connection, Endpoint, Unreachable};
 pub use flow::{Flow, Flowing};
 pub use kms::{

@@ -43,7 +43,6 @@ pub mod deletion_grace;
 mod hooks;
 pub mod provider_keys;
 pub mod removed_providers;
-mod rotation_functions;
 pub mod standbys;
 mod version;
 mod watcher;
@@ -52,7 +51,6 @@ mod xks_endpoints;
 
 use deletion_grace::DeletionGrace;
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
-pub use rotation_functions::{FunctionOptions, RotationFunctions};
 pub use watcher::{AuditWatcher, Flush};
 pub use webhooks::DeliveryError;
 pub use webhooks::{
@@ -86,8 +84,8 @@ pub struct Settings {
     pub strictness: Strictness,
     /// The request and resource quotas of accounts. A development server gets them from its hooks.
     pub quotas: Option<Arc<Quotas>>,
-    /// The functions that rotate secrets.
-    pub rotation_functions: Arc<RotationFunctions>,
+    /// The settings that belong to a single service, by type. A missing one has its default.
+    pub sections: Arc<Extensions>,
     /// The webhooks that alarms can notify.
     pub webhooks: Arc<Webhooks>,
     /// Present if a webhook subscribes to events.
@@ -139,7 +137,7 @@ impl Settings {
             services: Arc::default(),
             strictness: Strictness::default(),
             quotas: None,
-            rotation_functions: Arc::default(),
+            sections: Arc::default(),
             webhooks: Arc::default(),
             audit_watcher: None,
             has_crl_listener: false,

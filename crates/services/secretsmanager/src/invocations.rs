@@ -16,6 +16,7 @@ use strongroom_store::StoreError;
 
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
+use super::rotation_functions::RotationFunctions;
 use super::runs;
 
 /// The maximum number of concurrent invocations of one function.
@@ -78,7 +79,7 @@ async fn run_steps(service: &Weak<Core>, name: &SecretName) -> Result<(), Failur
         let Some((secret, run)) = open_step(&core, name).await? else {
             break;
         };
-        let functions = Arc::clone(&core.settings.rotation_functions);
+        let functions = core.settings.sections.get::<RotationFunctions>();
         drop(core);
         let event = json!({
             "SecretId": secret.arn,
@@ -112,10 +113,8 @@ async fn open_step(
         return Ok(None);
     };
     let arn = secret.record.rotation_function().unwrap_or_default();
-    let function = core
-        .settings
-        .rotation_functions
-        .find(arn, name.account, &name.region);
+    let functions = core.settings.sections.get::<RotationFunctions>();
+    let function = functions.find(arn, name.account, &name.region);
     let timeout = function.map_or(Duration::ZERO, |function| function.timeout);
     let mut draft = Draft::of(&secret);
     let run = runs::open_step(core, &mut draft, timeout)?;

@@ -42,6 +42,7 @@ mod replicas;
 mod replication;
 mod retention;
 mod rotation;
+pub mod rotation_functions;
 mod rules;
 mod runs;
 pub mod schedule;

@@ -17,6 +17,7 @@ use strongroom_core::unsealed::Core;
 
 use super::change::{lock, save, save_for_timer};
 use super::draft::Draft;
+use super::rotation_functions::RotationFunctions;
 use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
 use super::schedule::{self, Schedule};
 use super::{runs, versions, writing};
@@ -138,11 +139,8 @@ fn parse_rules(rules: &RotationRulesType) -> Result<RulesRecord, Failure> {
 /// Functions have no resource policies, so only their own account can invoke them.
 fn require_function(call: &Call<'_>, record: &SecretRecord, arn: &str) -> Result<(), Failure> {
     require_on_arn(call, "lambda:InvokeFunction", arn)?;
-    let function = call
-        .core
-        .settings
-        .rotation_functions
-        .find(arn, record.account, &record.region);
+    let functions = call.core.settings.sections.get::<RotationFunctions>();
+    let function = functions.find(arn, record.account, &record.region);
     match function.is_some() && call.caller.account == record.account {
         true => Ok(()),
         false => Err(refuse_with(KmsException::AccessDenied, text::CANNOT_INVOKE)),

@@ -10,6 +10,7 @@ use strongroom_base::Env;
 use strongroom_base::id::AccountId;
 use strongroom_base::input::account_id;
 use strongroom_core::state::AccountRule;
+use strongroom_core::threads::extensions::Extensions;
 use strongroom_core::unsealed::{Heartbeat, Machine, Settings};
 use strongroom_health::{Condition, EXPIRY_NOTICE};
 use strongroom_http_client::Endpoint;
@@ -156,6 +157,7 @@ fn listen(
 fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, BoxError> {
     let quotas = config.quotas.as_ref().map(quotas::Written::validate);
     let services = config.service.iter();
+    let sections = Extensions::default().with(rotation_functions::open(&config.rotation)?);
     Ok(Settings {
         accounts: AccountRule::Created,
         attestation_roots: server::attestation_roots(config.attestation_roots.as_deref())?,
@@ -163,7 +165,7 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, BoxError> {
         services: services.map(|one| one.principal.clone()).collect(),
         strictness: config.audit.strict.into(),
         quotas: quotas.transpose()?.map(Arc::new),
-        rotation_functions: rotation_functions::open(&config.rotation)?,
+        sections: Arc::new(sections),
         webhooks: webhooks::open(&config.webhook)?,
         audit_watcher: None,
         has_crl_listener: false,

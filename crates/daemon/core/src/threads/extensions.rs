@@ -10,6 +10,12 @@ use super::sharded::locked;
 pub struct Extensions(Mutex<Vec<Arc<dyn Any + Send + Sync>>>);
 
 impl Extensions {
+    /// Adds `value`, unless there is already one of its type.
+    pub fn with<T: Any + Send + Sync>(self, value: T) -> Self {
+        self.get_or_insert_with(|| value);
+        self
+    }
+
     /// Returns the value of type `T`, and creates it on first use.
     pub fn get<T: Any + Default + Send + Sync>(&self) -> Arc<T> {
         self.get_or_insert_with(T::default)

@@ -17,9 +17,8 @@ use http::{HeaderValue, Request, StatusCode};
 use http_body_util::{BodyExt, Full};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, Secret, UnixMillis};
-use strongroom_http_client::{Endpoint, Flowing};
+use strongroom_http_client::{Endpoint, Flowing, bearer};
 
-use super::rotation_functions::bearer;
 use crate::catalog::Task;
 use crate::threads::sharded::locked;
 use pause::Pause;

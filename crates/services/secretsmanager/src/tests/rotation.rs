@@ -8,7 +8,7 @@ use strongroom_core::call::{Call, Source};
 use strongroom_core::operation::Input;
 use strongroom_core::request;
 use strongroom_core::storage::repository::Changes;
-use strongroom_core::unsealed::{FunctionOptions, RotationFunctions};
+use strongroom_core::threads::extensions::Extensions;
 use strongroom_http_client::Endpoint;
 use strongroom_store::{Expect, Name, Table};
 use strongroom_workbench::{DAY, unreadable_record};
@@ -17,6 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::{HOME, allow, describe, read, stored_values, token};
 use crate::queries::SecretQueries;
+use crate::rotation_functions::{FunctionOptions, RotationFunctions};
 use crate::version_deletion::DeleteVersions;
 use crate::views::timers::SecretTimers;
 use crate::workbench::Bench;
@@ -57,10 +58,8 @@ impl Function {
             timeout: Some(TIMEOUT),
         };
         functions.add(options).unwrap();
-        Arc::get_mut(&mut bench.core)
-            .unwrap()
-            .settings
-            .rotation_functions = Arc::new(functions);
+        Arc::get_mut(&mut bench.core).unwrap().settings.sections =
+            Arc::new(Extensions::default().with(functions));
     }
 
     /// Lets the timers work, and receives the invocation of `step`.

@@ -11,7 +11,7 @@ use http_body_util::Full;
 use serde_json::Value;
 use strongroom_base::Secret;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_http_client::Endpoint;
+use strongroom_http_client::{Endpoint, bearer};
 
 /// The maximum number of functions.
 const FUNCTIONS_MAX: usize = 256;
@@ -49,6 +49,7 @@ pub struct RotationFunction {
     endpoint: Endpoint,
     path: String,
     authorization: Option<HeaderValue>,
+    /// The timeout of a step.
     pub timeout: Duration,
 }
 
@@ -187,17 +188,4 @@ fn parse_arn(arn: &str) -> Option<(Region, AccountId, &str)> {
 fn is_name(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
-}
-
-/// Returns the `Authorization` header for a token.
-pub(super) fn bearer(token: &Secret<Vec<u8>>) -> Result<HeaderValue, &'static str> {
-    const INVALID: &str = "the token must be one line of printable ASCII characters without spaces";
-    let token = token.expose().trim_ascii();
-    if token.is_empty() || !token.iter().all(u8::is_ascii_graphic) {
-        return Err(INVALID);
-    }
-    let text = Secret::new([b"Bearer ", token].concat());
-    let mut value = HeaderValue::from_bytes(text.expose()).map_err(|_| INVALID)?;
-    value.set_sensitive(true);
-    Ok(value)
 }
