@@ -187,7 +187,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), BoxEr
     let xks_proxy = xks_proxy.map(|path| config::read_xks_proxy(path)?.open());
     let (xks_proxy, renewals) = xks_proxy.transpose()?.unzip();
     let webhooks = webhooks::open(&arguments.webhook)?;
-    let xks_endpoints = arguments.xks.open()?;
+    let sections = sections.with(arguments.xks.open()?);
     let tokens = tokens::open(&arguments.token)?;
     let backups = arguments.backup.open(data)?;
     check_encoding(arguments, data)?;
@@ -244,7 +244,6 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), BoxEr
             status_accounts: Arc::default(),
             standby_metrics: Arc::default(),
             serving_standby: None,
-            xks_endpoints,
             tokens,
             enforces_fips_mode: false,
             journal: None,

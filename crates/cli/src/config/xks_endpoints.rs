@@ -2,12 +2,11 @@
 //! `strongroom dev`.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use serde::Deserialize;
 use strongroom_base::input::address;
-use strongroom_core::unsealed::XksEndpoints;
 use strongroom_http_client::{Endpoint, certificates, private_key, roots};
+use strongroom_service_kms::xks_endpoints::XksEndpoints;
 
 use crate::BoxError;
 use crate::config::paths::place_file;
@@ -49,7 +48,7 @@ pub(crate) struct XksArguments {
 
 impl XksArguments {
     /// Returns the endpoints on the command line.
-    pub(crate) fn open(&self) -> Result<Arc<XksEndpoints>, BoxError> {
+    pub(crate) fn open(&self) -> Result<XksEndpoints, BoxError> {
         let mut endpoints = self.xks_endpoint.clone();
         for endpoint in &mut endpoints {
             endpoint.ca.clone_from(&self.xks_ca);
@@ -95,7 +94,7 @@ impl XksEndpoint {
 }
 
 /// Checks the endpoints and reads their files. Nothing is sent.
-pub(crate) fn open(configured: &[XksEndpoint]) -> Result<Arc<XksEndpoints>, BoxError> {
+pub(crate) fn open(configured: &[XksEndpoint]) -> Result<XksEndpoints, BoxError> {
     let mut endpoints = XksEndpoints::default();
     for one in configured {
         let service = one.vpc_endpoint_service.clone();
@@ -104,7 +103,7 @@ pub(crate) fn open(configured: &[XksEndpoint]) -> Result<Arc<XksEndpoints>, BoxE
             .and_then(|endpoint| Ok(endpoints.add(endpoint, service)?));
         added.map_err(|error| format!("XKS endpoint {:?}: {error}", one.uri))?;
     }
-    Ok(Arc::new(endpoints))
+    Ok(endpoints)
 }
 
 fn parse_option(text: &str) -> Result<XksEndpoint, &'static str> {

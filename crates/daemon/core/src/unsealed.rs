@@ -47,7 +47,6 @@ pub mod standbys;
 mod version;
 mod watcher;
 mod webhooks;
-mod xks_endpoints;
 
 use deletion_grace::DeletionGrace;
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
@@ -57,8 +56,6 @@ pub use webhooks::{
     BodyTemplate, Heartbeat, Mailer, Notification, Receiver, Refusal, WebhookFormat,
     WebhookOptions, Webhooks,
 };
-pub use xks_endpoints::XksEndpoint;
-pub use xks_endpoints::XksEndpoints;
 
 /// The IDs that distinguish this machine from one with a copy of its files.
 #[derive(Clone, Default)]
@@ -100,8 +97,6 @@ pub struct Settings {
     pub status_accounts: Arc<[AccountId]>,
     /// The metrics of the standbys that the status includes.
     pub standby_metrics: Arc<[Endpoint]>,
-    /// The proxies that external key stores may use.
-    pub xks_endpoints: Arc<XksEndpoints>,
     /// The PKCS#11 tokens that custom key stores may use.
     pub tokens: Arc<[TokenSocket]>,
     /// Whether new CloudHSM clusters with the mode FIPS restrict their mechanisms.
@@ -145,7 +140,6 @@ impl Settings {
             disks_url: None,
             status_accounts: Arc::default(),
             standby_metrics: Arc::default(),
-            xks_endpoints: Arc::default(),
             tokens: Arc::default(),
             enforces_fips_mode: false,
             journal: None,

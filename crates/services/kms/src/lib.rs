@@ -50,6 +50,7 @@ mod turns;
 mod usage;
 pub mod uses;
 mod versions;
+pub mod xks_endpoints;
 
 pub use key_stores::{TokenSigner, key_metadata, token_public_key};
 pub use tags::DISK_NETWORKS_TAG;

@@ -157,7 +157,9 @@ fn listen(
 fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, BoxError> {
     let quotas = config.quotas.as_ref().map(quotas::Written::validate);
     let services = config.service.iter();
-    let sections = Extensions::default().with(rotation_functions::open(&config.rotation)?);
+    let sections = Extensions::default()
+        .with(rotation_functions::open(&config.rotation)?)
+        .with(xks_endpoints::open(&config.xks_endpoint)?);
     Ok(Settings {
         accounts: AccountRule::Created,
         attestation_roots: server::attestation_roots(config.attestation_roots.as_deref())?,
@@ -174,7 +176,6 @@ fn settings(config: &Config, key_sets: &KeySets) -> Result<Settings, BoxError> {
         status_accounts: status_accounts(config)?,
         standby_metrics: standby_metrics(config)
             .map_err(|reason| format!("[console] standby_metrics: {reason}"))?,
-        xks_endpoints: xks_endpoints::open(&config.xks_endpoint)?,
         tokens: tokens::open(&config.token)?,
         journal: config
             .backup

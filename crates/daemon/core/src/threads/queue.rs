@@ -112,7 +112,7 @@ impl Queue {
     }
 
     /// As [`Self::run`], for a step that must not be refused.
-    pub(crate) async fn run_assured<F: Future>(&self, exchange: F) -> F::Output {
+    pub async fn run_assured<F: Future>(&self, exchange: F) -> F::Output {
         let _turn = self.assured_turn().await;
         exchange.await
     }

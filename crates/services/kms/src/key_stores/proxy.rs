@@ -16,7 +16,7 @@ use strongroom_base::Secret;
 use strongroom_base::id::Region;
 use strongroom_core::call::Call;
 use strongroom_core::threads::log_limit::LogLimit;
-use strongroom_core::unsealed::{Core, XksEndpoint};
+use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_xks::{
     self as xks, Action, Ciphertext, Decrypted, Encrypted, ErrorName, ErrorResponse, Health,
@@ -28,6 +28,7 @@ use stalls::Stalls;
 
 use crate::queries::KeyStore;
 use crate::records::ProxySettings;
+use crate::xks_endpoints::{XksEndpoint, XksEndpoints};
 
 pub(super) use errors::ProxyError;
 
@@ -123,7 +124,7 @@ impl ExternalKey<'_> {
             attempts += 1;
             let exchange = async {
                 let _probe = state.stalls.admit(self.id).await;
-                exchange(core, endpoint, self.settings, region, self.id, &request).await
+                exchange(core, &endpoint, self.settings, region, self.id, &request).await
             };
             let (error, is_transient) = match timeout(REQUEST_TIMEOUT, exchange).await {
                 Ok(result) => {
@@ -178,12 +179,12 @@ impl ExternalKey<'_> {
 }
 
 /// Returns the configured endpoint that `settings` name.
-pub(super) fn endpoint<'k>(
-    core: &'k Core,
+pub(super) fn endpoint(
+    core: &Core,
     settings: &ProxySettings,
-) -> Result<&'k Arc<XksEndpoint>, ProxyError> {
-    let endpoints = &core.settings.xks_endpoints;
-    let found = endpoints.find(&settings.endpoint);
+) -> Result<Arc<XksEndpoint>, ProxyError> {
+    let endpoints = core.settings.sections.get::<XksEndpoints>();
+    let found = endpoints.find(&settings.endpoint).cloned();
     let Some(service) = &settings.vpc_service else {
         return found.ok_or(ProxyError::NotListed);
     };
@@ -213,7 +214,7 @@ pub(super) async fn check_health(
     let checked = async {
         let endpoint = endpoint(core, settings)?;
         endpoint.connect().await?;
-        let exchange = exchange(core, endpoint, settings, region, "", &request);
+        let exchange = exchange(core, &endpoint, settings, region, "", &request);
         let status = HealthStatus::decode(&timeout(REQUEST_TIMEOUT, exchange).await??)?;
         match status
             .key_managers

@@ -9,14 +9,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Full;
+use strongroom_core::threads::queue::{Queue, Resource};
+use strongroom_core::threads::sharded::locked;
 use strongroom_http_client::{Connection, Endpoint, Unreachable};
 use strongroom_workers::PerWorker;
 use strongroom_xks::BODY_BYTES_MAX;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
-
-use crate::threads::queue::{Queue, Resource};
-use crate::threads::sharded::locked;
 
 /// The maximum number of endpoints.
 const ENDPOINTS_MAX: usize = 256;
