@@ -12,7 +12,7 @@ pub struct SelectorRecord {
     /// Whether it selects management events.
     #[n(1)]
     pub includes_management: bool,
-    /// The sources whose events it leaves out, such as `core.amazonaws.com`.
+    /// The sources whose events it leaves out, such as `kms.amazonaws.com`.
     #[n(2)]
     pub excluded_sources: Vec<String>,
     /// For each of its data resources, the ARN prefixes of the selected S3 objects.

@@ -98,7 +98,7 @@ fn selectors_select() {
     let check = |trail: &TrailRecord, source: &str, read_only: bool, expected: bool| {
         assert_eq!(trail.wants(source, read_only), expected, "{trail:?}");
     };
-    let (core, sts) = ("kms.amazonaws.com", "sts.amazonaws.com");
+    let (kms, sts) = ("kms.amazonaws.com", "sts.amazonaws.com");
     let of = |selectors: &[(ReadWrite, bool, &[&str])]| TrailRecord {
         selectors: selectors
             .iter()
@@ -111,19 +111,19 @@ fn selectors_select() {
             .collect(),
         ..trail()
     };
-    check(&of(&[]), core, true, true);
-    check(&of(&[(ReadWrite::All, true, &[])]), core, true, true);
-    check(&of(&[(ReadWrite::All, false, &[])]), core, true, false);
-    check(&of(&[(ReadWrite::All, true, &[core])]), core, false, false);
-    check(&of(&[(ReadWrite::All, true, &[core])]), sts, false, true);
-    check(&of(&[(ReadWrite::ReadOnly, true, &[])]), core, false, false);
-    check(&of(&[(ReadWrite::WriteOnly, true, &[])]), core, true, false);
+    check(&of(&[]), kms, true, true);
+    check(&of(&[(ReadWrite::All, true, &[])]), kms, true, true);
+    check(&of(&[(ReadWrite::All, false, &[])]), kms, true, false);
+    check(&of(&[(ReadWrite::All, true, &[kms])]), kms, false, false);
+    check(&of(&[(ReadWrite::All, true, &[kms])]), sts, false, true);
+    check(&of(&[(ReadWrite::ReadOnly, true, &[])]), kms, false, false);
+    check(&of(&[(ReadWrite::WriteOnly, true, &[])]), kms, true, false);
     let either = of(&[
         (ReadWrite::WriteOnly, true, &[]),
-        (ReadWrite::ReadOnly, true, &[core]),
+        (ReadWrite::ReadOnly, true, &[kms]),
     ]);
-    check(&either, core, false, true);
-    check(&either, core, true, false);
+    check(&either, kms, false, true);
+    check(&either, kms, true, false);
     check(&either, sts, true, true);
 }
 
