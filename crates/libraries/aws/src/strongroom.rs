@@ -1,6 +1,7 @@
 //! The shapes of Strongroom's own API, which explains access decisions, reports health and lists
 //! issued certificates. AWS has no equivalent, but the protocol is AWS JSON 1.1.
 
+mod allow;
 mod dependents;
 pub mod explanation;
 mod keys;
@@ -9,15 +10,14 @@ mod replacement;
 mod report;
 pub mod sign_in;
 mod status;
-mod team;
 
+pub use allow::*;
 pub use dependents::*;
 pub use keys::*;
 pub use providers::*;
 pub use replacement::*;
 pub use report::*;
 pub use status::*;
-pub use team::*;
 
 use crate::cloudtrail::{EventsList, LookupAttribute};
 use crate::shape::OperationModel;

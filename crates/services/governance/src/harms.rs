@@ -1,5 +1,5 @@
-//! The harm that the team commands and the operators of a server can do. The team commands call IAM
-//! and other services, whose declarations judge whether a change is urgent.
+//! The harm that the access commands and the operators of a server can do. The access commands
+//! call IAM and other services, whose declarations judge whether a change is urgent.
 
 use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};

@@ -18,6 +18,7 @@ use strongroom_service_notifications as notifications;
 use strongroom_service_ssm::re_encryption::ReEncryptParameter;
 
 mod access;
+mod allow;
 mod check_policy;
 pub mod clients;
 mod confirm_key_loss;
@@ -42,7 +43,6 @@ mod remove_key_dependent;
 mod replacement;
 mod search_events;
 mod search_keys;
-mod team;
 
 pub use describe_cluster_status::StatusSource;
 pub use describe_health::HealthSource;
@@ -96,38 +96,38 @@ pub(crate) static SERVICE: Service = Service {
 };
 
 table! {
-    "AddGroupMember" json::<team::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation => [harms::GIVEN];
-    "AddPrincipal" json::<team::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation => [harms::GIVEN];
-    "AllowAccess" json::<team::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation => [harms::GIVEN];
+    "AddGroupMember" json::<allow::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation => [harms::GIVEN];
+    "AddPrincipal" json::<allow::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation => [harms::GIVEN];
+    "AllowAccess" json::<allow::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation => [harms::GIVEN];
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
     "ConfirmKeyLoss" json::<confirm_key_loss::ConfirmKeyLoss>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation => [harms::LOSS_CONFIRMED];
     "DescribeClusterStatus" json::<describe_cluster_status::DescribeClusterStatus>, Account ["strongroom:DescribeClusterStatus"], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
-    "DescribeOwnAccess" json::<team::own::DescribeOwnAccess>, Nothing [], Read;
+    "DescribeOwnAccess" json::<allow::own::DescribeOwnAccess>, Nothing [], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
-    "ListEffectiveAccess" json::<team::effective::ListEffectiveAccess>, Named(OWNED) ["strongroom:ListEffectiveAccess", "strongroom:ShareAccess"], Read;
+    "ListEffectiveAccess" json::<allow::effective::ListEffectiveAccess>, Named(OWNED) ["strongroom:ListEffectiveAccess", "strongroom:ShareAccess"], Read;
     "ListIdentityProviders" json::<list_identity_providers::ListIdentityProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
-    "ListOwnNames" json::<team::own::ListOwnNames>, Nothing [], Read;
-    "ListPrincipals" json::<team::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
-    "ListResourceUses" json::<team::uses::ListResourceUses>, Named(OWNED) ["cloudtrail:LookupEvents", "strongroom:ShareAccess"], Read;
-    "ListUnusedAccess" json::<team::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
+    "ListOwnNames" json::<allow::own::ListOwnNames>, Nothing [], Read;
+    "ListPrincipals" json::<allow::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
+    "ListResourceUses" json::<allow::uses::ListResourceUses>, Named(OWNED) ["cloudtrail:LookupEvents", "strongroom:ShareAccess"], Read;
+    "ListUnusedAccess" json::<allow::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
     "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [harm::ROUTINE_REACH];
-    "RemoveGroupMember" json::<team::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
+    "RemoveGroupMember" json::<allow::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
-    "RemovePrincipal" json::<team::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation => [harms::TAKEN];
+    "RemovePrincipal" json::<allow::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation => [harms::TAKEN];
     "ReplaceKey" json::<replacement::ReplaceKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [];
-    "RevokeAccess" json::<team::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation => [harms::TAKEN];
-    "RevokeAccessKey" json::<team::sessions::revocation::RevokeAccessKey>, Named("the user") ["iam:DeleteAccessKey", "iam:UpdateAccessKey"], Mutation => [harms::TAKEN];
-    "RevokeSessions" json::<team::sessions::revocation::RevokeSessions>, Named("the user; the role") ["iam:DeleteAccessKey", "iam:PutRolePolicy"], Mutation => [harms::TAKEN];
+    "RevokeAccess" json::<allow::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation => [harms::TAKEN];
+    "RevokeAccessKey" json::<allow::sessions::revocation::RevokeAccessKey>, Named("the user") ["iam:DeleteAccessKey", "iam:UpdateAccessKey"], Mutation => [harms::TAKEN];
+    "RevokeSessions" json::<allow::sessions::revocation::RevokeSessions>, Named("the user; the role") ["iam:DeleteAccessKey", "iam:PutRolePolicy"], Mutation => [harms::TAKEN];
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
-    "SettleShares" json::<team::succession::SettleShares>, Named("the user, group or role") ["iam:DeleteUser", "iam:DeleteRole", "iam:RemoveUserFromGroup"], Mutation => [];
+    "SettleShares" json::<allow::succession::SettleShares>, Named("the user, group or role") ["iam:DeleteUser", "iam:DeleteRole", "iam:RemoveUserFromGroup"], Mutation => [];
 }
 
 const OWNED: &str = "the account; or else, for an owner, the resource";

@@ -13,7 +13,7 @@ use strongroom_crypto::digest::sha256;
 
 use super::documents::{as_list, conditions, statements, texts};
 use super::{alias_conditions, restriction};
-use crate::team::key_mentions::Mention;
+use crate::allow::key_mentions::Mention;
 
 /// An ID that no key has.
 const UNUSED_ID: &str = "00000000-0000-4000-8000-000000000000";

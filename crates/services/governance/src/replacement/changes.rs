@@ -7,7 +7,7 @@ use strongroom_core::request::direct::{Request, require_unchanged};
 use strongroom_core::storage::key::KeyName;
 
 use super::{RETRY_PAUSE, Replacement, is_transient};
-use crate::team::key_mentions::Mention;
+use crate::allow::key_mentions::Mention;
 
 /// The most lists of differences that one stage applies.
 const ROUNDS_MAX: usize = 8;

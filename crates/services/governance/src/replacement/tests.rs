@@ -6,7 +6,7 @@ use strongroom_service_secretsmanager::dependents::version_keys;
 use strongroom_store::{Marker, StoreVersion, Table};
 
 use crate::SERVICE;
-use crate::team::key_mentions::Mention;
+use crate::allow::key_mentions::Mention;
 use crate::workbench::Bench;
 
 const HOME: &str = "us-east-1";

@@ -15,9 +15,9 @@ use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::{oldest_write, parameter};
 use strongroom_store::Cursor;
 
+use crate::allow::assets::Asset;
+use crate::allow::policy::Permission;
 use crate::explain::Resource;
-use crate::team::assets::Asset;
-use crate::team::policy::Permission;
 
 /// The description of an event, and its time.
 pub(super) type Beginning = (String, UnixMillis);

@@ -14,10 +14,10 @@ use strongroom_core::identity::iam_arn;
 use strongroom_store::StoreVersion;
 
 use super::{UNFINALIZED, end_all, end_disallowed, source};
+use crate::allow::holder::{self, Holder};
+use crate::allow::iam::{Iam, PARTITION, with_remark};
+use crate::allow::{invalid, is_on, not_found};
 use crate::question::text_list;
-use crate::team::holder::{self, Holder};
-use crate::team::iam::{Iam, PARTITION, with_remark};
-use crate::team::{invalid, is_on, not_found};
 
 pub(crate) struct RevokeSessions;
 pub(crate) struct RevokeAccessKey;

@@ -22,12 +22,12 @@ use strongroom_service_cloudtrail::search;
 use super::advice::{Entry, Verdict, withheld};
 use super::age::Ages;
 use super::beginnings::Beginnings;
+use crate::allow::given::Given;
+use crate::allow::holder::Holder;
+use crate::allow::iam::Iam;
+use crate::allow::rights::SHARE;
+use crate::allow::{invalid, orphans};
 use crate::question::text_list;
-use crate::team::given::Given;
-use crate::team::holder::Holder;
-use crate::team::iam::Iam;
-use crate::team::rights::SHARE;
-use crate::team::{invalid, orphans};
 
 const NOT_REVIEWED: [&str; 4] = [
     "key policies, resource policies and grants",

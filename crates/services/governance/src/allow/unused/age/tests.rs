@@ -2,7 +2,7 @@ use serde_json::{Value, json};
 use strongroom_aws::strongroom::AssetType;
 
 use super::*;
-use crate::team::rights::Right;
+use crate::allow::rights::Right;
 
 const CREATED: i64 = 10;
 const START: i64 = 100;

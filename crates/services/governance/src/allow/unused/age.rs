@@ -15,8 +15,8 @@ use strongroom_service_cloudtrail::search::{IamChange, iam_changes};
 use strongroom_service_iam::ACCESS_POLICY;
 
 use super::beginnings::Beginning;
-use crate::team::holder::Holder;
-use crate::team::policy::{AccessPolicy, Giver, Permission};
+use crate::allow::holder::Holder;
+use crate::allow::policy::{AccessPolicy, Giver, Permission};
 
 /// The most pages of changes that one call reads.
 const PAGES_MAX: usize = 8;

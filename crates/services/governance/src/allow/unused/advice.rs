@@ -27,14 +27,14 @@ use strongroom_service_ssm::hiding::BY_PATH;
 use super::age::Age;
 use crate::access::level::{Level, from_now, one};
 use crate::access::subject::{Kind, Subject};
+use crate::allow::assets::Scope;
+use crate::allow::given::Given;
+use crate::allow::holder::Holder;
+use crate::allow::iam::Iam;
+use crate::allow::listing::written_policies;
+use crate::allow::policy::{AccessPolicy, Giver, Permission, SECRET_TOOLS, covers};
+use crate::allow::rights::{RIGHTS, Right};
 use crate::question::text_list;
-use crate::team::assets::Scope;
-use crate::team::given::Given;
-use crate::team::holder::Holder;
-use crate::team::iam::Iam;
-use crate::team::listing::written_policies;
-use crate::team::policy::{AccessPolicy, Giver, Permission, SECRET_TOOLS, covers};
-use crate::team::rights::{RIGHTS, Right};
 
 /// A prefix under which more resources were used is not replaced with their names.
 const NAMES_MAX: usize = 5;

@@ -7,12 +7,12 @@ use strongroom_aws::strongroom::{
 use strongroom_core::failure::{Failure, refuse_with};
 
 use super::{Change, require_supported};
-use crate::team::assets::Scope;
-use crate::team::iam::Iam;
-use crate::team::policy::{Permission, covers};
-use crate::team::rights::Right;
-use crate::team::verification::Goal;
-use crate::team::{invalid, is_on, owner};
+use crate::allow::assets::Scope;
+use crate::allow::iam::Iam;
+use crate::allow::policy::{Permission, covers};
+use crate::allow::rights::Right;
+use crate::allow::verification::Goal;
+use crate::allow::{invalid, is_on, owner};
 
 pub(super) async fn run(
     iam: Iam<'_>,

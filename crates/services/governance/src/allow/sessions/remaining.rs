@@ -15,11 +15,11 @@ use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudtrail::search::{Start, Starter, Starts, starts};
 
 use crate::access::directory::can_assume;
-use crate::team::probe::Actor;
+use crate::allow::probe::Actor;
 
 /// The sessions that a question is about.
 #[derive(Clone, Copy)]
-pub(in crate::team) enum About<'a> {
+pub(in crate::allow) enum About<'a> {
     /// Those of the roles with these unique IDs.
     Roles(&'a BTreeSet<String>),
     /// Those that the user or role with this unique ID has, or has started.
@@ -47,7 +47,7 @@ struct Review<'r> {
 }
 
 /// Returns notes that say which of these sessions may remain, and until when.
-pub(in crate::team) async fn notes(
+pub(in crate::allow) async fn notes(
     call: &Call<'_>,
     about: About<'_>,
 ) -> Result<Vec<String>, Failure> {
