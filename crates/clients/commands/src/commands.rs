@@ -1,5 +1,6 @@
 //! The commands that both programs have, one file each. `help.rs` puts them into groups.
 
+mod access_control;
 pub mod alias;
 pub mod audit;
 mod ca;
@@ -18,7 +19,6 @@ mod report;
 mod run;
 mod secret;
 mod sign;
-mod team;
 mod vault_plan;
 mod vault_token;
 mod whoami;
@@ -134,16 +134,16 @@ pub enum Command {
         "strongroom user rotate-key dave",
         "strongroom user remove dave",
     ]))]
-    User(team::principals::User),
+    User(access_control::principals::User),
     /// Add, list and remove groups of users
     #[command(after_help = help::examples(&["strongroom group add shop", "strongroom group join shop dave"]))]
-    Group(team::principals::Group),
+    Group(access_control::principals::Group),
     /// Add, list and remove roles for workloads and single sign-on
     #[command(after_help = help::examples(&[
         "strongroom role add orders --kubernetes shop/orders",
         "strongroom role add deploy --github acme/shop --branch main",
     ]))]
-    Role(team::principals::Role),
+    Role(access_control::principals::Role),
     /// Give access to keys, secrets or parameters
     ///
     /// By default, it allows using keys, and reading secrets and parameters. It writes an IAM policy,
@@ -152,19 +152,19 @@ pub enum Command {
         "strongroom allow dave --key orders --secret shop/db",
         "strongroom allow dave --secret 'shop/*' --write --for 8h",
     ]))]
-    Allow(team::change::Allow),
+    Allow(access_control::change::Allow),
     /// Take back access that `allow` gave
     ///
     /// By default, it removes all levels of access. It fails if something else still gives any of them.
     #[command(after_help = help::examples(&["strongroom revoke dave --secret shop/db"]))]
-    Revoke(team::change::Revoke),
+    Revoke(access_control::change::Revoke),
     /// Show who can use what, and find unused permissions
     #[command(after_help = help::examples(&[
         "strongroom access dave",
         "strongroom access --secret shop/db",
         "strongroom access --unused 90d",
     ]))]
-    Access(team::access::Arguments),
+    Access(access_control::access::Arguments),
     /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[
         r#"strongroom ca create "Example Root CA" --crl-host pki.example.com:4605"#,
@@ -223,12 +223,12 @@ impl Command {
             Self::Login(arguments) => login::run(arguments),
             Self::Logout(arguments) => login::logout(arguments),
             Self::Profile(arguments) => profile::run(arguments),
-            Self::User(arguments) => team::principals::user(arguments),
-            Self::Group(arguments) => team::principals::group(arguments),
-            Self::Role(arguments) => team::principals::role(arguments),
-            Self::Allow(arguments) => team::change::allow(arguments),
-            Self::Revoke(arguments) => team::change::revoke(arguments),
-            Self::Access(arguments) => team::access::run(arguments),
+            Self::User(arguments) => access_control::principals::user(arguments),
+            Self::Group(arguments) => access_control::principals::group(arguments),
+            Self::Role(arguments) => access_control::principals::role(arguments),
+            Self::Allow(arguments) => access_control::change::allow(arguments),
+            Self::Revoke(arguments) => access_control::change::revoke(arguments),
+            Self::Access(arguments) => access_control::access::run(arguments),
             Self::Ca(arguments) => ca::run(arguments),
             Self::Report(arguments) => report::run(arguments),
             Self::VaultPlan(arguments) => vault_plan::run(arguments),

@@ -10,8 +10,8 @@ use strongroom_aws::strongroom::explanation::{ExplainQuestion, Explanation, Matc
 use strongroom_base::input;
 
 use self::past_call::DeniedCall;
+use super::access_control::principals;
 use super::audit::source;
-use super::team::principals;
 use crate::api_client::{Api, region_of};
 use crate::export::printable_lines;
 use crate::input::identifier;

@@ -8,8 +8,8 @@ use strongroom_audit::cloudtrail::without_controls;
 use strongroom_aws::strongroom::{AssetType, ReEncryptParameterRequest, ReEncryptResponse};
 use strongroom_http_client::{RequestError, Service};
 
+use super::access_control;
 use super::key::shown;
-use super::team;
 use crate::api_client::{Api, ApiClient, Asked};
 use crate::confirmation::Confirmation;
 use crate::export::Destination;
@@ -260,11 +260,14 @@ fn change_key(ChangeKey { key, target }: &ChangeKey) -> Result<(), BoxError> {
     };
     let mut moved = 0;
     loop {
-        let response: ReEncryptResponse = team::call(&mut client, "ReEncryptParameter", &request)
-            .map_err(|error| match moved {
-            0 => error,
-            _ => format!("{moved} versions have moved, but the others have not: {error}").into(),
-        })?;
+        let response: ReEncryptResponse =
+            access_control::call(&mut client, "ReEncryptParameter", &request).map_err(|error| {
+                match moved {
+                    0 => error,
+                    _ => format!("{moved} versions have moved, but the others have not: {error}")
+                        .into(),
+                }
+            })?;
         moved += response.moved.0;
         if response.remaining.0 == 0 {
             break;

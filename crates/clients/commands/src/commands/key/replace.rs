@@ -13,7 +13,7 @@ use strongroom_http_client::Service;
 
 use super::Target;
 use crate::api_client::ApiClient;
-use crate::commands::team;
+use crate::commands::access_control;
 use crate::confirmation::Confirmation;
 use crate::output::Standard;
 use crate::progress::Meter;
@@ -127,7 +127,8 @@ impl Outcome {
         let mut meter = Meter::counting(unit, None, &Env::system());
         let mut seen = BTreeSet::new();
         loop {
-            let response: ReplaceKeyResponse = team::call(api_client, "ReplaceKey", &*request)?;
+            let response: ReplaceKeyResponse =
+                access_control::call(api_client, "ReplaceKey", &*request)?;
             let moved = u64::from(response.moved.0.unsigned_abs());
             meter.advance(if is_plan { 1 } else { moved });
             self.moved += moved;

@@ -13,9 +13,9 @@ use strongroom_base::input;
 use super::left_behind::IAM_REGION;
 use crate::BoxError;
 use crate::api_client::ApiClient;
+use crate::commands::access_control::{texts, to_json};
 use crate::commands::audit::row::text;
 use crate::commands::audit::source::Pages;
-use crate::commands::team::{texts, to_json};
 use crate::table::printable;
 
 const PAGE_SIZE: i32 = 500;

@@ -9,9 +9,9 @@ use strongroom_aws::strongroom::{
 use strongroom_base::input;
 
 use crate::api_client::ApiClient;
+use crate::commands::access_control::{say, texts, to_json};
 use crate::commands::audit::row::text;
 use crate::commands::audit::source::{NO_CALL, Pages};
-use crate::commands::team::{say, texts, to_json};
 use crate::table::{printable, table};
 use crate::{BoxError, output};
 
