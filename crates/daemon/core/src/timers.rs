@@ -456,8 +456,9 @@ fn leave_related(core: &Core, changes: Changes, key: &Arc<Key>) -> Result<Change
     multi_region::put_related(&core.records, changes, others.iter().zip(&left))
 }
 
-/// KMS developer guide, deleting multi-Region keys: a primary's window begins when its last replica is
-/// gone. The tokens of both states are the same.
+/// Starts the deletion waiting period of a primary key once its last replica is gone (KMS Developer
+/// Guide, deleting multi-Region keys). The key tokens need no update, because they are the same in
+/// `PendingReplicaDeletion` and `PendingDeletion`.
 fn begin_window_after_last_replica(core: &Core, record: &mut KeyRecord) {
     let has_replicas = (record.multi_region.as_ref()).is_some_and(|one| !one.replicas.is_empty());
     if has_replicas || record.state != KeyState::PendingReplicaDeletion {

@@ -1,8 +1,8 @@
 //! The versions that rotations add to a key that signs or computes MACs.
 //!
-//! They are materials of that key, so its state, policy, grants, backups and deletion cover them all.
-//! Such a key never changes in AWS, so a call that selects no version uses the first one, and is
-//! refused once that is retired.
+//! Each version is a key material of the same key, so the key's state, policy, grants, backups and
+//! deletion cover all versions. AWS never rotates such a key, so a call that selects no version
+//! uses the first version, and is refused once that version is retired.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::RotateKeyOnDemandResponse;

@@ -120,7 +120,8 @@ fn explain_code(code: i32, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     }
 }
 
-/// Reads the exit status of a child without keeping the child alive. The default watches nothing.
+/// Reads the exit status of a child process through a weak reference, so that its owner can still
+/// drop it. The default value refers to no process.
 #[derive(Clone, Default)]
 pub struct ExitWatch(Weak<Mutex<Child>>);
 

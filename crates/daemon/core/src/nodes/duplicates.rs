@@ -22,7 +22,8 @@ use crate::threads::sharded::locked;
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// A process that was heard within this time is running.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
-/// How long a process runs before it asks other nodes, so that its predecessor has fallen silent.
+/// How long a new process waits before it probes other nodes. By then, the previous process of this
+/// node has been silent long enough not to count as running.
 const PROBE_DELAY: Duration = Duration::from_millis(2500);
 /// How long a duplicate is reported after it was last seen.
 const NOTICE: Duration = Duration::from_secs(15);

@@ -52,8 +52,8 @@ pub(crate) fn is_needed() -> bool {
 /// Moves the task to the thread for long reads, and yields to the other tasks there. Call it before
 /// each part of long work, which should take less than a millisecond.
 ///
-/// A task that does not run in an [`RunToCompletion`](super::unbroken::Unbroken) stays on its thread, and
-/// only yields.
+/// A task that does not run in a [`RunToCompletion`](super::unbroken::RunToCompletion) stays on its
+/// thread, and only yields.
 pub async fn aside() {
     if is_needed() {
         IS_WANTED.set(true);

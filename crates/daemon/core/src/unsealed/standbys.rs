@@ -1,5 +1,6 @@
-//! The main site's view of its serving standbys. Their last uses arrive in reports, so any response
-//! that could lack such a use checks here first.
+//! The main site's view of its serving standbys. Each standby reports when it last used keys,
+//! credentials and secrets. A response that depends on a last use first checks here whether a
+//! report may be missing.
 
 mod halt;
 
@@ -26,13 +27,15 @@ pub(crate) use halt::register;
 
 /// The most standbys that the store lists. Beyond that, it forgets the oldest former one.
 const STANDBYS_MAX: usize = 256;
-/// A key or credential that was used this recently does not look unused, whatever a standby adds.
+/// A key or credential that was used within this time counts as in use, so a missing report from a
+/// standby cannot make it appear unused.
 const RECENT_USE: Duration = Duration::from_secs(24 * 60 * 60);
 /// A copy of the list in the data folder, for searches of the audit log that run without the store.
 const LIST_FILE: &str = "serving-standbys";
 const LIST_BYTES_MAX: u64 = 1 << 20;
 
-/// The last uses of a standby that its store lacks. Each report therefore replaces all earlier ones.
+/// The last uses on a standby that are not yet in its copy of the store. A report contains all such
+/// uses, so it replaces all earlier reports.
 #[derive(Encode, Decode)]
 pub struct UseReport {
     #[cbor(n(0), with = "minicbor::bytes")]
@@ -204,8 +207,9 @@ impl Core {
     }
 }
 
-/// Returns the ID under which the main site lists the standby that writes `audit`. A copy of its
-/// data folder has the same log, but another creation time or another machine.
+/// Returns the ID under which the main site lists the standby that writes `audit`. A copy of the
+/// data folder has the same log ID, so the ID also covers the folder's creation time and the
+/// machine.
 pub fn standby_id(audit: &AuditLog, machine: Option<&Machine>) -> [u8; 16] {
     let birth = folder_of(audit.folder()).metadata().map_or(0, |folder| {
         let time = folder.created().ok();

@@ -1,6 +1,7 @@
 //! The last use of long-term access keys and of roles, by access key ID or the role's unique ID.
 //!
-//! The table grants and revokes nothing, so it needs no stored version.
+//! These records neither grant nor revoke access, so writing them need not wait for an upgrade of
+//! the stored version (docs/design/versions.md).
 
 use std::mem::take;
 
@@ -22,7 +23,7 @@ pub struct CredentialUsageRecord {
     /// When the request was authenticated.
     #[n(0)]
     pub time: Millis,
-    /// The service that was called, such as `core`.
+    /// The service that was called, such as `kms`.
     #[n(1)]
     pub service: String,
     /// The Region that was called.

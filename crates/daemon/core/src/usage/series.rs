@@ -162,7 +162,8 @@ impl Measurements {
         (own, self.moving.read().await)
     }
 
-    /// Held while stored series of `account` are changed without the buffer.
+    /// Returns the guard to hold while the stored series of `account` are changed directly, rather
+    /// than by a flush of the buffer.
     async fn changing(&self, account: &AccountId) -> WriteGuard {
         self.locks.write(ACCOUNT_LOCK, account).await
     }

@@ -53,7 +53,7 @@ impl Expiry {
         }
     }
 
-    /// Adds the other problems of a listener's chain.
+    /// Adds the problems other than expiry that `review` found in a listener's certificate chain.
     pub(crate) fn with_review(self, review: Review) -> Self {
         Self { review, ..self }
     }

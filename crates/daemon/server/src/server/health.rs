@@ -91,7 +91,7 @@ impl Server {
         findings
     }
 
-    /// Returns a copy, so that a slow disk delays no other reader.
+    /// Returns a copy of the known damage, so that the lock is not held during slow disk access.
     pub(super) fn known_damage(&self) -> KnownDamage {
         locked(&self.damage).clone()
     }

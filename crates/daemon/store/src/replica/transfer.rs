@@ -15,8 +15,9 @@ use crate::shared::{
 
 /// The rows that are read from either store at a time.
 const PAGE_ROWS: usize = 256;
-/// How long a running node may take to write, after a leader has died and after one has stopped.
+/// How long a running node may take to write after the leader has died.
 const TAKEOVER_TIME: Duration = Duration::from_secs(4);
+/// How long a running node may take to write after the leader has stopped cleanly.
 const HANDOVER_TIME: Duration = Duration::from_millis(1500);
 
 /// Why a transfer failed.
@@ -110,7 +111,7 @@ pub async fn upload(
     uploaded
 }
 
-/// Removes what [`upload`] wrote, unless a node has begun the history.
+/// Removes what [`upload`] wrote. Fails if a node has already committed to the shared store.
 pub async fn withdraw(shared: &dyn SharedStore, history: &HistoryId) -> Result<(), TransferError> {
     check_claim(shared, history).await?;
     loop {

@@ -1,8 +1,8 @@
 //! Clears what a computation leaves in vector registers. While a thread is blocked the kernel keeps
 //! them in its own memory, where ptrace reads them.
 
-/// Zeroes every vector register of the calling thread that this processor has. Call it last before
-/// a lane blocks.
+/// Zeroes every vector register of the calling thread that this processor has. Call it just before
+/// a lane (a thread that serves a socket) blocks.
 #[cfg(target_arch = "x86_64")]
 pub fn wipe_registers() {
     if std::arch::is_x86_feature_detected!("avx512vl") {
@@ -59,8 +59,9 @@ mod x86_64 {
         };
     }
 
-    /// Writes 128 bits of each, which clears the rest: after an instruction of 512 bits, many processors run a third slower for about
-    /// a millisecond.
+    /// Zeroes vector registers 16 to 31 and the mask registers. A 128-bit write also clears the
+    /// rest of a vector register. It avoids 512-bit instructions, after which many processors run a
+    /// third slower for about a millisecond.
     ///
     /// # Safety
     /// The processor must have AVX-512VL.
@@ -78,7 +79,7 @@ mod x86_64 {
         unsafe { wipe_upper!("zmm") };
     }
 
-    /// zmm0 to zmm15 in their full width.
+    /// Zeroes zmm0 to zmm15 in their full width.
     ///
     /// # Safety
     /// The processor must have AVX.

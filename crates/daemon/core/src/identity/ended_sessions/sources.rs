@@ -16,9 +16,10 @@ use crate::storage::session_source::{SessionSource, SessionSources};
 
 /// The right to start the session of a federated user.
 pub const FEDERATION: &str = "federation";
-/// Stands for the right to be a user or role in a session of its own, which no policy gives.
+/// The pseudo-right of a user or role to hold a session as itself. No policy grants it.
 pub const OWN_SESSION: &str = "self";
-/// The most sources of one session. Roles that assume each other in a cycle add none.
+/// The maximum number of sources of one session. Each is listed once, so roles that assume each
+/// other in a cycle do not lengthen the list.
 const SOURCES_MAX: usize = 128;
 
 /// Something from which sessions derive.
@@ -40,7 +41,8 @@ pub enum Source<'s> {
     EarlierSession(&'s str),
     /// The access key behind such a token, which can be any key of the user with this unique ID.
     UnnamedAccessKey(&'s str),
-    /// The identity provider at the start of such a token's chain, which can be any.
+    /// The unknown identity provider that may have started the role chain of a token that names no
+    /// sources. It stands for any provider.
     UnnamedProvider,
 }
 
@@ -82,8 +84,9 @@ impl Source<'_> {
 /// Returns the sources of a session that `caller`, or else `web_identity`, is about to start, if
 /// the store can end sessions by source. `role` is the role that it assumes.
 ///
-/// INVARIANT: the call is authorized again afterwards. A source gets its mark only after the change
-/// that revokes its right, so that second check refuses a session with the new mark.
+/// INVARIANT: the call is authorized again after this function returns. A source gets its mark (see
+/// the parent module) only after the change that revokes its right. If the new session already
+/// carries that mark, and so would escape the revocation, the second authorization refuses it.
 pub fn sources_for(
     records: &Repository,
     caller: &Caller,

@@ -110,7 +110,7 @@ pub(super) fn read_set(bytes: &[u8]) -> Result<Vec<Key>, InvalidProvider> {
     Ok(keys)
 }
 
-/// RFC 7518 §6.2.2, §6.3.2, §6.4.1.
+/// Returns whether `key` contains private or secret material (RFC 7518 §6.2.2, §6.3.2, §6.4.1).
 fn is_private(key: &Json<'_>) -> bool {
     key.get("d").is_some() || key.get("k").is_some()
 }

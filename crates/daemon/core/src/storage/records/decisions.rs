@@ -31,7 +31,7 @@ pub struct DecisionRecord {
     /// Whether a Deny matched.
     #[n(4)]
     pub is_explicit: bool,
-    /// The cause, as a clause.
+    /// The reason for the denial, worded as part of a sentence.
     #[n(5)]
     pub reason: String,
     /// The type of policy that lacked an Allow.
@@ -43,7 +43,7 @@ pub struct DecisionRecord {
     /// The Deny that matched, or else the statements whose conditions were not met.
     #[n(8)]
     pub statements: Vec<StatementRecord>,
-    /// `None` if the decision cannot be repeated.
+    /// The inputs for evaluating the request again, or `None` if the decision cannot be repeated.
     #[n(9)]
     pub request: Option<RequestRecord>,
     /// The root, user or role whose policies the caller had; `None` for a service or a provider.

@@ -43,8 +43,8 @@ impl KeyEngine {
         })
     }
 
-    /// Verifies a signature without returning the correct one. A caller that could sign any text
-    /// could forge other users' links.
+    /// Verifies the HMAC-SHA1 signature of a presigned S3 URL. It never returns the correct
+    /// signature, because a caller that could sign any text could forge other users' URLs.
     pub(in crate::engine) fn verify_link(&self, command: api::VerifyLink<'_>) -> Outcome<()> {
         if command.message.len() > api::MESSAGE_LENGTH_MAX {
             return Err(Code::InputRefused);
