@@ -27,6 +27,7 @@ interval_seconds = 1
 digest_seconds = 86400
 "#;
 const MIGRATION_BACKUP: &str = "before-migration.backup";
+const BACKUP_MAX: Duration = Duration::from_secs(120);
 const DELIVERED_MAX: Duration = Duration::from_secs(20);
 
 const SCHEMA_VERSION_OFFSET: usize = 60;
@@ -233,10 +234,10 @@ fn kill_during_migration(folder: &Path, delay: Duration) {
     let before = written();
     let (mut server, mut unseal) = serve(folder);
     let mut unsealing = unseal.stderr(Stdio::null()).spawn().unwrap();
-    while written() == before && unsealing.try_wait().unwrap().is_none() {
-        std::thread::sleep(Duration::from_millis(1));
-    }
-    std::thread::sleep(delay);
+    eventually("the backup", BACKUP_MAX, || {
+        (written() != before || unsealing.try_wait().unwrap().is_some()).then_some(())
+    });
+    std::thread::park_timeout(delay);
     server.kill();
     unsealing.wait().unwrap();
 }

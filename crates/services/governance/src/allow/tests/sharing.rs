@@ -6,8 +6,8 @@ use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_workbench::all_at_once;
 
 use super::{PARAMETERS, SECRETS, Team, check};
-use crate::team::policy::{AccessPolicy, Giver, Permission};
-use crate::team::rights::RIGHTS;
+use crate::allow::policy::{AccessPolicy, Giver, Permission};
+use crate::allow::rights::RIGHTS;
 
 const HOUR: u64 = 3600;
 const SECRET_ARN: &str = "arn:aws:secretsmanager:us-east-1:000000000000:secret";
