@@ -1,105 +1,81 @@
 //! Ranges of IP addresses in CIDR notation. No range has addresses of both IP versions.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
+
+use ipnet::IpNet;
 
 /// An IP address or a range of them. It is displayed in canonical form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Network {
-    first: IpAddr,
-    prefix_length: u32,
-}
+pub struct Network(IpNet);
 
 impl Network {
     /// Parses an address, or a range without host bits. An IPv4-mapped address is rejected, because
     /// some certificate verifiers take it for the IPv4 address.
     pub fn parse(text: &str) -> Option<Self> {
-        let (address, length) = split(text)?;
-        let network = Self::masked(address, length);
-        (network.first == address.to_canonical()).then_some(network)
+        let range = parse_range(text)?;
+        (range.network() == range.addr().to_canonical()).then_some(Self(range))
     }
 
     /// Parses an address or a range, and ignores host bits.
     pub fn parse_leniently(text: &str) -> Option<Self> {
-        split(text).map(|(address, length)| Self::masked(address, length))
+        parse_range(text).map(|range| Self(range.trunc()))
     }
 
     /// Returns each network that contains `address`, the smallest first.
     pub fn containing(address: IpAddr) -> impl Iterator<Item = Self> {
-        (0..=bits(address))
-            .rev()
-            .map(move |length| Self::masked(address, length))
+        std::iter::successors(Some(IpNet::from(address)), IpNet::supernet).map(Self)
     }
 
     /// Returns whether `address` is in the range.
     pub fn contains(self, address: IpAddr) -> bool {
-        Self::masked(address, self.prefix_length) == self
-    }
-
-    fn masked(address: IpAddr, prefix_length: u32) -> Self {
-        let first = match address {
-            IpAddr::V4(address) => {
-                let host = u32::MAX.checked_shr(prefix_length).unwrap_or(0);
-                IpAddr::V4(Ipv4Addr::from_bits(address.to_bits() & !host))
-            }
-            IpAddr::V6(address) => {
-                let host = u128::MAX.checked_shr(prefix_length).unwrap_or(0);
-                IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !host))
-            }
-        };
-        Self {
-            first,
-            prefix_length,
-        }
+        self.0.contains(&address)
     }
 
     /// Returns whether its addresses are of version 4.
     pub fn is_ipv4(self) -> bool {
-        self.first.is_ipv4()
+        self.0.addr().is_ipv4()
     }
 
     /// Returns the number of leading bits that its addresses share.
     pub fn prefix_length(self) -> u32 {
-        self.prefix_length
+        self.0.prefix_len().into()
     }
 
     /// Returns whether it has only one address.
     pub fn is_address(self) -> bool {
-        self.prefix_length == bits(self.first)
+        self.0.prefix_len() == self.0.max_prefix_len()
     }
 
     /// Returns its first address and its mask, as a name constraint encodes them.
     pub fn address_and_mask(self) -> (Vec<u8>, Vec<u8>) {
-        let address = match self.first {
-            IpAddr::V4(address) => address.octets().to_vec(),
-            IpAddr::V6(address) => address.octets().to_vec(),
-        };
-        let mask = !u128::MAX.checked_shr(self.prefix_length).unwrap_or(0);
-        let mask = mask.to_be_bytes().into_iter().take(address.len()).collect();
-        (address, mask)
+        match self.0 {
+            IpNet::V4(range) => (
+                range.addr().octets().into(),
+                range.netmask().octets().into(),
+            ),
+            IpNet::V6(range) => (
+                range.addr().octets().into(),
+                range.netmask().octets().into(),
+            ),
+        }
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.is_address() {
-            true => write!(out, "{}", self.first),
-            false => write!(out, "{}/{}", self.first, self.prefix_length),
+            true => write!(out, "{}", self.0.addr()),
+            false => write!(out, "{}", self.0),
         }
     }
 }
 
-fn split(text: &str) -> Option<(IpAddr, u32)> {
-    let (address, length) = text.split_once('/').unzip();
-    let address = address.unwrap_or(text).parse().ok()?;
-    let length = length.map_or(Ok(bits(address)), str::parse).ok()?;
-    (length <= bits(address)).then_some((address, length))
-}
-
-fn bits(address: IpAddr) -> u32 {
-    match address {
-        IpAddr::V4(_) => Ipv4Addr::BITS,
-        IpAddr::V6(_) => Ipv6Addr::BITS,
+/// `IpNet`'s own parser would refuse a bare address, and the `/008` that stored policies can have.
+fn parse_range(text: &str) -> Option<IpNet> {
+    match text.split_once('/') {
+        Some((address, length)) => IpNet::new(address.parse().ok()?, length.parse().ok()?).ok(),
+        None => text.parse::<IpAddr>().ok().map(IpNet::from),
     }
 }
 
