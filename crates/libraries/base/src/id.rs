@@ -11,8 +11,11 @@ use crate::hex;
 const UUID_LENGTH: usize = 36;
 /// The offsets of the dashes in a UUID.
 const UUID_DASHES: [usize; 4] = [8, 13, 18, 23];
-/// The offset of each byte's pair of digits in a UUID.
-const UUID_PAIRS: [usize; 16] = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+/// The offsets of a UUID's 32 digits.
+const UUID_DIGITS: [usize; 32] = [
+    0, 1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 15, 16, 17, 19, 20, 21, 22, 24, 25, 26, 27, 28, 29,
+    30, 31, 32, 33, 34, 35,
+];
 
 /// The error for text that is not a valid identifier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,8 +123,8 @@ impl KeyId {
 
     /// Generates the id of a multi-Region key: `mrk-` and 32 hexadecimal digits.
     pub fn generate_multi_region(random: &dyn Random) -> Self {
-        let digits = random_uuid(random).map(hex::digits);
-        let letters = MULTI_REGION.bytes().chain(digits.into_iter().flatten());
+        let digits = hex::encode(&random_uuid(random));
+        let letters = MULTI_REGION.bytes().chain(digits.bytes());
         let mut id = [0; UUID_LENGTH];
         for (to, letter) in id.iter_mut().zip(letters) {
             *to = letter;
@@ -177,10 +180,11 @@ pub fn uuid_text(bytes: &[u8; 16]) -> String {
 }
 
 fn uuid_letters(bytes: &[u8; 16]) -> [u8; UUID_LENGTH] {
-    let mut letters = [b'-'; UUID_LENGTH];
-    for (byte, at) in bytes.iter().zip(UUID_PAIRS) {
-        if let Some(pair) = letters.get_mut(at..at + 2) {
-            pair.copy_from_slice(&hex::digits(*byte));
+    let (mut digits, mut letters) = ([0; 32], [b'-'; UUID_LENGTH]);
+    hex::write(bytes, &mut digits);
+    for (digit, at) in digits.into_iter().zip(UUID_DIGITS) {
+        if let Some(letter) = letters.get_mut(at) {
+            *letter = digit;
         }
     }
     letters
@@ -192,11 +196,9 @@ pub fn uuid_bytes(text: &str) -> Result<[u8; 16], InvalidId> {
     if !UUID_DASHES.iter().all(|at| text.get(*at) == Some(&b'-')) {
         return Err(InvalidId);
     }
+    let digits = UUID_DIGITS.map(|at| text.get(at).copied().unwrap_or_default());
     let mut bytes = [0; 16];
-    for (byte, at) in bytes.iter_mut().zip(UUID_PAIRS) {
-        let pair = text.get(at..at + 2).and_then(hex::lower_pair);
-        *byte = pair.ok_or(InvalidId)?;
-    }
+    base16ct::lower::decode(digits, &mut bytes).map_err(|_| InvalidId)?;
     Ok(bytes)
 }
 
