@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strongroom_core::failure::{Cause, Failure, Unreadable};
-use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
+use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::storage::secrets::{CURRENT, Secret, SecretName};
 use strongroom_store::{Cursor, Expect, Name, Table};
 
 use super::records::{DiscardedValuesRecord, SecretTimerRecord};
+use super::retention::writes_left;
 
 /// Larger values are read from the store each time.
 const CACHED_VALUE_BYTES_MAX: usize = 4 * 1024;
@@ -143,6 +144,45 @@ pub(crate) trait SecretWrites {
 impl SecretWrites for Changes {
     fn put_secret_value(self, id: ValueId, value: &SecretValueRecord) -> Self {
         self.put(value_store_name(id), Expect::Absent, value)
+    }
+}
+
+impl SecretTimerRecord {
+    /// Returns when `secret` next needs attention, in domain time.
+    pub(crate) fn of(secret: &SecretRecord) -> Option<Self> {
+        let rotation = secret
+            .rotation
+            .as_ref()
+            .filter(|_| secret.primary.is_none());
+        let overdue = rotation.and_then(|one| one.overdue_since);
+        let is_overdue = (overdue.is_some() && secret.deletion.is_none()).then_some(true);
+        let has_failed = secret.replicas.iter().any(|one| one.error.is_some());
+        let has_failed_replica = (has_failed && secret.deletion.is_none()).then_some(true);
+        let is_writable = secret.primary.is_none() && secret.deletion.is_none();
+        let writes_left = writes_left(secret).filter(|_| is_writable);
+        let (due, function) = if secret.replicas.iter().any(|replica| replica.is_behind) {
+            (Millis(0), None)
+        } else if let Some(deletion) = secret.deletion {
+            (deletion.due, None)
+        } else if let Some(run) = rotation.and_then(|one| one.run.as_ref()) {
+            (run.due, rotation?.function.clone())
+        } else if let Some(window) = rotation.and_then(|one| one.window) {
+            (window.start, None)
+        } else {
+            // Without a schedule nothing is due, but a failure must be reported.
+            let is_reported = is_overdue.or(has_failed_replica).is_some() || writes_left.is_some();
+            (is_reported.then_some(Millis(i64::MAX))?, None)
+        };
+        Some(Self {
+            account: secret.account,
+            region: secret.region.clone(),
+            name: secret.name.clone(),
+            due,
+            function,
+            is_overdue,
+            has_failed_replica,
+            writes_left,
+        })
     }
 }
 

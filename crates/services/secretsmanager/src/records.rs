@@ -2,10 +2,8 @@
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
-use strongroom_core::storage::records::secrets::{SecretRecord, ValueId};
+use strongroom_core::storage::records::secrets::ValueId;
 use strongroom_core::storage::records::{Millis, records, text};
-
-use crate::retention::writes_left;
 
 /// When a secret needs attention.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -30,45 +28,6 @@ pub(crate) struct SecretTimerRecord {
     /// Present if the secret is nearly full. Older programs neither write nor update it.
     #[n(7)]
     pub writes_left: Option<usize>,
-}
-
-impl SecretTimerRecord {
-    /// Returns when `secret` next needs attention, in domain time.
-    pub(crate) fn of(secret: &SecretRecord) -> Option<Self> {
-        let rotation = secret
-            .rotation
-            .as_ref()
-            .filter(|_| secret.primary.is_none());
-        let overdue = rotation.and_then(|one| one.overdue_since);
-        let is_overdue = (overdue.is_some() && secret.deletion.is_none()).then_some(true);
-        let has_failed = secret.replicas.iter().any(|one| one.error.is_some());
-        let has_failed_replica = (has_failed && secret.deletion.is_none()).then_some(true);
-        let is_writable = secret.primary.is_none() && secret.deletion.is_none();
-        let writes_left = writes_left(secret).filter(|_| is_writable);
-        let (due, function) = if secret.replicas.iter().any(|replica| replica.is_behind) {
-            (Millis(0), None)
-        } else if let Some(deletion) = secret.deletion {
-            (deletion.due, None)
-        } else if let Some(run) = rotation.and_then(|one| one.run.as_ref()) {
-            (run.due, rotation?.function.clone())
-        } else if let Some(window) = rotation.and_then(|one| one.window) {
-            (window.start, None)
-        } else {
-            // Without a schedule nothing is due, but a failure must be reported.
-            let is_reported = is_overdue.or(has_failed_replica).is_some() || writes_left.is_some();
-            (is_reported.then_some(Millis(i64::MAX))?, None)
-        };
-        Some(Self {
-            account: secret.account,
-            region: secret.region.clone(),
-            name: secret.name.clone(),
-            due,
-            function,
-            is_overdue,
-            has_failed_replica,
-            writes_left,
-        })
-    }
 }
 
 /// Values to delete, which were too many for the commit that removed their versions.
