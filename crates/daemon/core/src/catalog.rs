@@ -50,8 +50,8 @@ pub struct Definition {
     pub dependents: &'static [dependents::Kind],
     /// Its own tables in the store.
     pub store_tables: &'static [Table],
-    /// For each of these tables, a function that describes what an operator loses by keeping one of
-    /// two diverged histories.
+    /// Functions that describe what an operator loses in a table by keeping one of two diverged
+    /// histories. A table can have several.
     pub comparisons: &'static [(Table, Compare)],
     /// The types of their records, as `records!` lists them.
     pub records: &'static [(&'static str, Reencode)],
@@ -77,6 +77,13 @@ pub struct Loss {
     pub value: Option<String>,
     /// Access that only the kept form may allow.
     pub revocation: Option<String>,
+}
+
+impl Loss {
+    /// Describes a row that only the kept side has.
+    pub const ABSENT: &str = "is new on the kept side, or was deleted on the other";
+    /// Ends the text of a key or value that the kept side still has, but will delete.
+    pub const PENDING_DELETION: &str = "is pending deletion";
 }
 
 impl Definition {

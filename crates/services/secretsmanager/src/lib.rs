@@ -15,6 +15,7 @@ use strongroom_core::table;
 
 mod accesses;
 mod change;
+mod comparison;
 mod creation;
 mod cross_account;
 pub mod deleted_versions;
@@ -80,6 +81,7 @@ pub static DEFINITION: Definition = Definition {
     ],
     held_work: |core, work| Box::pin(held_work::review(core, work)),
     dependents: &[dependents::SECRETS],
+    comparisons: comparison::COMPARISONS,
     needs: needs::NEEDS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };

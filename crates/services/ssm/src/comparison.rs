@@ -10,13 +10,7 @@ pub(crate) fn compare(kept: Option<&[u8]>, discarded: Option<&[u8]>) -> Loss {
     let (value, revocation) =
         match [kept, discarded].map(|bytes| ParameterRecord::from_bytes(bytes?).ok()) {
             [None, discarded] => (discarded.map(|parameter| parameter.name.arn()), None),
-            [Some(kept), None] => (
-                None,
-                Some(about(
-                    &kept,
-                    "is new on the kept side, or was deleted on the other",
-                )),
-            ),
+            [Some(kept), None] => (None, Some(about(&kept, Loss::ABSENT))),
             [Some(kept), Some(discarded)] => {
                 let lacks_value = discarded
                     .marks

@@ -7,10 +7,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use strongroom_base::hex;
-use strongroom_core::catalog::Catalog;
+use strongroom_core::catalog::{Catalog, Loss};
 use strongroom_core::storage::journal::{holds_access, holds_changes};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{
     AccessKeyRecord, AccountRecord, AliasRecord, BucketRecord, GrantRecord, GroupRecord, KeyRecord,
     KeyState, ManagedPolicyRecord, Record, RoleRecord, UserRecord,
@@ -19,9 +18,6 @@ use strongroom_store::{Engine, Entry, Name, SCAN_ENTRIES_MAX, SealedStore, Store
 
 /// The most entries that one listing names.
 const LISTED_MAX: usize = 10_000;
-
-const ABSENT: &str = "is new on the kept side, or was deleted on the other";
-const PENDING_DELETION: &str = "is pending deletion";
 
 /// The cost of discarding one side.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -178,16 +174,20 @@ impl Losses {
     /// Returns whether the kept side lacks key material or a secret value already.
     pub(super) fn has_absent_keys(&self) -> bool {
         let items = self.keys.items.iter();
-        self.keys.count > items.filter(|it| it.ends_with(PENDING_DELETION)).count()
+        self.keys.count
+            > items
+                .filter(|it| it.ends_with(Loss::PENDING_DELETION))
+                .count()
     }
 
     fn add(&mut self, catalog: &Catalog, table: Table, row: Row<'_>, policy_owner: Option<&str>) {
         let before = self.keys.count + self.revocations.count;
-        let mut comparisons = catalog
+        let comparisons = catalog
             .definitions()
             .flat_map(|service| service.comparisons);
-        let comparison = comparisons.find(|(own, _)| *own == table);
-        if let Some((_, compare)) = comparison {
+        let mut is_compared = false;
+        for (_, compare) in comparisons.filter(|(own, _)| *own == table) {
+            is_compared = true;
             let loss = compare(row.kept, row.discarded);
             loss.value.into_iter().for_each(|item| self.keys.add(item));
             loss.revocation
@@ -197,10 +197,6 @@ impl Losses {
         let access = match table {
             Table::Keys => {
                 self.add_key(row);
-                None
-            }
-            Table::Secrets => {
-                self.add_secret(row);
                 None
             }
             Table::Policies => policy_owner
@@ -230,10 +226,7 @@ impl Losses {
             }
             Table::Buckets => row.name(|bucket: BucketRecord| format!("bucket {}", bucket.name)),
             // Nothing describes these records, so any difference may undo a revocation.
-            _ if holds_access(table.number())
-                && comparison.is_none()
-                && counted_keys(table).is_none() =>
-            {
+            _ if holds_access(table.number()) && !is_compared && counted_keys(table).is_none() => {
                 return *self.other.entry(undescribed(table)).or_default() += 1;
             }
             _ => None,
@@ -242,7 +235,7 @@ impl Losses {
             let state = if row.discarded.is_some() {
                 "differs"
             } else {
-                ABSENT
+                Loss::ABSENT
             };
             self.revocations.add(format!("{name}: {state}"));
         }
@@ -256,7 +249,7 @@ impl Losses {
     fn add_key(&mut self, row: Row<'_>) {
         let (kept, Some(discarded)) = row.decode::<KeyRecord>() else {
             if let Some(arn) = row.name(|key| KeyName::of(&key).arn()) {
-                self.revocations.add(format!("{arn}: {ABSENT}"));
+                self.revocations.add(format!("{arn}: {}", Loss::ABSENT));
             }
             return;
         };
@@ -281,7 +274,7 @@ impl Losses {
                 .deletion
                 .is_none_or(|date| Some(date) > kept.deletion)
         {
-            self.keys.add(format!("{arn}: {PENDING_DELETION}"));
+            self.keys.add(format!("{arn}: {}", Loss::PENDING_DELETION));
         }
         if kept.state != discarded.state && discarded.state != KeyState::Enabled {
             self.revocations.add(format!(
@@ -292,35 +285,6 @@ impl Losses {
         if kept.policy != discarded.policy || kept.tags != discarded.tags {
             self.revocations
                 .add(format!("{arn}: its policy or tags differ"));
-        }
-    }
-
-    fn add_secret(&mut self, row: Row<'_>) {
-        match row.decode::<SecretRecord>() {
-            (None, Some(discarded)) => self.keys.add(discarded.arn()),
-            (Some(kept), None) => self.revocations.add(format!("{}: {ABSENT}", kept.arn())),
-            (Some(kept), Some(discarded)) => {
-                let arn = discarded.arn();
-                if discarded
-                    .versions
-                    .iter()
-                    .any(|version| !kept.versions.iter().any(|own| own.value == version.value))
-                {
-                    self.keys.add(format!("{arn}: a value"));
-                }
-                match (kept.deletion, discarded.deletion) {
-                    (Some(_), None) => self.keys.add(format!("{arn}: {PENDING_DELETION}")),
-                    (None, Some(_)) => self
-                        .revocations
-                        .add(format!("{arn}: is not pending deletion")),
-                    _ => {}
-                }
-                if kept.policy != discarded.policy || kept.tags != discarded.tags {
-                    self.revocations
-                        .add(format!("{arn}: its policy or tags differ"));
-                }
-            }
-            (None, None) => {}
         }
     }
 
