@@ -18,6 +18,8 @@ use crate::request::Run;
 use crate::restriction::Activity;
 use crate::runner::{self, Routine};
 use crate::storage::records::Reencode;
+use crate::storage::repository::Repository;
+use crate::storage::secrets::{SecretAttributes, SecretName};
 use crate::storage_priority::StoragePriority;
 use crate::unsealed::Core;
 
@@ -65,7 +67,13 @@ pub struct Definition {
     pub needs: Needs,
     /// The harm declarations for its audit records that belong to no row of `tables`.
     pub events: Events,
+    /// Looks up the secrets that authorization decides on. Only Secrets Manager has it.
+    pub find_secret: Option<FindSecret>,
 }
+
+/// Returns the secret with this name.
+pub type FindSecret =
+    fn(&Repository, &SecretName) -> Result<Option<Arc<dyn SecretAttributes>>, Failure>;
 
 /// Compares the two forms of a row, either of which can be absent.
 pub type Compare = fn(kept: Option<&[u8]>, discarded: Option<&[u8]>) -> Loss;
@@ -107,6 +115,7 @@ impl Definition {
             condition_keys: &[],
             needs: Needs::NONE,
             events: &[],
+            find_secret: None,
         }
     }
 
@@ -226,6 +235,7 @@ pub struct Catalog {
     /// Indexed by [`Op::number`], as metrics are.
     rows: Vec<Row>,
     numbers: HashMap<(usize, &'static str), usize>,
+    find_secret: Option<FindSecret>,
 }
 
 impl Catalog {
@@ -244,6 +254,9 @@ impl Catalog {
             definitions,
             rows,
             numbers,
+            find_secret: definitions
+                .iter()
+                .find_map(|definition| definition.find_secret),
         }
     }
 
@@ -297,6 +310,30 @@ impl Catalog {
     pub fn needs(&self, service: &str) -> &'static Needs {
         self.definition(service)
             .map_or(&Needs::NONE, |definition| &definition.needs)
+    }
+
+    /// Returns the secret with this name. A catalog without Secrets Manager has none.
+    pub(crate) fn secret(
+        &self,
+        records: &Repository,
+        name: &SecretName,
+    ) -> Result<Option<Arc<dyn SecretAttributes>>, Failure> {
+        self.find_secret
+            .map_or(Ok(None), |find| find(records, name))
+    }
+
+    /// Returns the secret with this complete ARN.
+    pub fn secret_with_arn(
+        &self,
+        records: &Repository,
+        arn: &str,
+    ) -> Result<Option<Arc<dyn SecretAttributes>>, Failure> {
+        let Some(name) = SecretName::of_arn(arn) else {
+            return Ok(None);
+        };
+        Ok(self
+            .secret(records, &name)?
+            .filter(|secret| secret.arn() == arn))
     }
 
     /// Returns the condition keys that the service of `action` declares.

@@ -126,7 +126,7 @@ pub static RECORDS: LazyLock<Vec<(&str, Reencode)>> = LazyLock::new(|| {
 const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     records::ALL,
     records::key_stores::ALL,
-    records::secrets::ALL,
+    secretsmanager::records::secrets::ALL,
     secretsmanager::records::ALL,
     acm::certificates::records::ALL,
     acm::records::ALL,

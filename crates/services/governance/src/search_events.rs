@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use strongroom_audit::cloudtrail::is_form_of;
 use strongroom_aws::error::Refusal;
 use strongroom_aws::strongroom::{SearchEventsRequest, SearchEventsResponse};
-use strongroom_core::access::authorize::secrets::look_up;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::access::resolve::{Naming, Reference};
 use strongroom_core::call::Call;
@@ -13,6 +12,7 @@ use strongroom_core::threads::aside::aside;
 use strongroom_service_certificates::acm::certificates::names;
 use strongroom_service_cloudtrail::search;
 use strongroom_service_kms::queries::KeyStoreQueries;
+use strongroom_service_secretsmanager::repository::look_up;
 
 use super::search_keys::Aliases;
 use crate::explain::Resource;

@@ -4,7 +4,6 @@
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::records::Record;
-use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::Place;
 use strongroom_core::threads::sharded::SHARDS;
@@ -12,6 +11,8 @@ use strongroom_core::unsealed::Core;
 use strongroom_core::usage::secret_reads::{Days, SecretReads, day_of};
 
 use super::queries::SecretQueries;
+use super::records::secrets::{SecretRecord, VersionRecord};
+use super::repository::SecretRecords;
 
 /// The maximum number of secrets in one commit.
 const COMMIT_SECRETS_MAX: usize = 64;

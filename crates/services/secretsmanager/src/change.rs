@@ -8,14 +8,15 @@ use strongroom_core::access::authorize::{Authorized, Operation};
 use strongroom_core::failure::Failure;
 use strongroom_core::request;
 use strongroom_core::storage::records::Record;
-use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_core::unsealed::Core;
 
 use super::draft::Draft;
 use super::queries::SecretQueries;
+use super::records::secrets::SecretRecord;
 use super::rules::{existing, limit_exceeded};
+use super::secret::Secret;
 use super::{replication, retention, versions};
 
 /// Locks a secret and its replicas in other Regions, by account and name.

@@ -2,8 +2,9 @@
 
 use strongroom_core::catalog::{Compare, Loss};
 use strongroom_core::storage::records::Record;
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_store::Table;
+
+use crate::records::secrets::SecretRecord;
 
 pub(crate) const COMPARISONS: &[(Table, Compare)] = &[
     (Table::Secrets, compare_contents),

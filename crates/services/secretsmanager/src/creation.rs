@@ -6,14 +6,16 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::secrets::{CURRENT, SUFFIX_LENGTH, Secret, SecretName};
+use strongroom_core::storage::secrets::{SUFFIX_LENGTH, SecretName};
 
 use super::change::{lock_name, save};
 use super::draft::Draft;
 use super::encryption::{Keyring, Plaintext};
 use super::queries::SecretQueries;
+use super::records::secrets::SecretRecord;
+use super::repository::SecretRecords;
 use super::rules::{invalid_parameter, invalid_request, is_valid_name, limit_exceeded};
+use super::secret::{CURRENT, Secret};
 use super::views::catalog::Catalog;
 use super::{
     cross_account, description, passwords, replicas, replication, tags, versions, writing,

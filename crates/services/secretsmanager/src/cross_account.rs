@@ -10,12 +10,12 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target, require_on_arn};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::PrimaryRecord;
 use strongroom_core::storage::secrets::SecretName;
 
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::encryption::is_default;
+use super::records::secrets::PrimaryRecord;
 use super::replication;
 use super::rules::{invalid_parameter, invalid_request, not_found, require_writable, targets};
 

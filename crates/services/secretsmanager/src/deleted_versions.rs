@@ -1,8 +1,9 @@
 //! The versions that Vault clients have deleted, which no API reads until they are undeleted.
 
 use strongroom_core::storage::records::Millis;
-use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
-use strongroom_core::storage::secrets::CURRENT;
+
+use crate::records::secrets::{SecretRecord, VersionRecord};
+use crate::secret::CURRENT;
 
 /// The message for a call that needs a deleted version.
 pub(super) const DELETED: &str =

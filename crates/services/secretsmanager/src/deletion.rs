@@ -11,13 +11,13 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::DeletionRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
 
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::queries::SecretQueries;
+use super::records::secrets::DeletionRecord;
 use super::rules::{invalid_parameter, is_regional_replica, require_unreplicated, targets};
 use super::{deleted_versions, runs};
 

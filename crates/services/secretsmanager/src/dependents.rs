@@ -7,15 +7,17 @@ use strongroom_core::access::authorize::{ResourceRef, Verdict, secrets};
 use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::{Failure, Unreadable};
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{KeySpec, KeyState, Stored};
 use strongroom_core::storage::repository::Repository;
-use strongroom_core::storage::secrets::{CURRENT, DEFAULT_KEY, Secret};
+use strongroom_core::storage::secrets::DEFAULT_KEY;
 use strongroom_store::Table;
 
 use crate::deleted_versions::is_removed;
 use crate::queries::stored_value;
 use crate::re_encryption::transfer;
+use crate::records::secrets::SecretRecord;
+use crate::repository::SecretRecords;
+use crate::secret::{CURRENT, Secret};
 
 pub(crate) const SECRETS: Kind = Kind {
     id: "secret",

@@ -12,11 +12,13 @@ use strongroom_aws::secretsmanager::{
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::{ReplicaRecord, RulesRecord, SecretRecord};
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::unsealed::Core;
 
+use super::records::secrets::{ReplicaRecord, RulesRecord, SecretRecord};
+use super::repository::SecretRecords;
 use super::rules::{existing, is_regional_replica, targets};
+use super::secret::Secret;
 use super::{accesses, replication};
 
 /// Secrets Manager API, DescribeSecret.

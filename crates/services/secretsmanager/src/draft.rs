@@ -5,12 +5,12 @@ use std::sync::Arc;
 use strongroom_base::Env;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_core::storage::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
 use strongroom_core::storage::repository::Changes;
-use strongroom_core::storage::secrets::Secret;
 
 use super::encryption::{DataKey, Keyring, Plaintext};
 use super::queries::{SecretQueries, SecretWrites};
+use super::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
+use super::secret::Secret;
 use super::versions;
 
 /// The new record of a secret, and what is committed with it.

@@ -21,12 +21,12 @@ use strongroom_core::failure::{Cause, Failure, Unreadable, refuse_with};
 use strongroom_core::request::nested::Nested;
 use strongroom_core::storage::key::Key;
 use strongroom_core::storage::records::KeyState;
-use strongroom_core::storage::records::secrets::{DataKeyRecord, SecretValueRecord};
 use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName, qualified_key_id};
 use strongroom_crypto::aead;
 use strongroom_service_kms::uses;
 use zeroize::Zeroizing;
 
+use super::records::secrets::{DataKeyRecord, SecretValueRecord};
 use super::rules::invalid_parameter;
 
 /// The maximum size of a value.

@@ -8,12 +8,8 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::{
-    DeletionRecord, SecretRecord, SecretValueRecord, VersionRecord,
-};
 use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::storage::repository::{Changes, Repository};
-use strongroom_core::storage::secrets::{CURRENT, Secret};
 use strongroom_core::unsealed::Core;
 
 use super::change::{RECORD_BYTES_MAX, lock_for_timer, save_for_timer};
@@ -22,8 +18,11 @@ use super::deletion::{DAY, WINDOW_DAYS};
 use super::draft::Draft;
 pub use super::encryption::{context, open};
 use super::queries::SecretQueries;
+use super::records::secrets::{DeletionRecord, SecretRecord, SecretValueRecord, VersionRecord};
+use super::repository::SecretRecords;
 use super::retention::{self, VERSIONS_KEPT, keeps_versions};
 use super::rules::is_regional_replica;
+use super::secret::{CURRENT, Secret};
 use super::versions::{NO_VALUE, VERSIONS_MAX};
 use super::views::catalog::Catalog;
 use super::{deleted_versions, runs, vault_settings};

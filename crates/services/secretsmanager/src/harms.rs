@@ -5,9 +5,11 @@ use std::sync::Arc;
 use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{Declaration, Description, Subject, exposure, lockout};
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_policy::{CompiledPolicy, Effect, Grammar};
 
+use crate::repository::SecretRecords;
+use crate::secret::Secret;
 use crate::vault_settings::{MAX_VERSIONS_TAG, max_versions};
 
 pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);

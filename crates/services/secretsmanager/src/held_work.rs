@@ -12,6 +12,7 @@ use crate::deleted_versions::needs_rescue;
 use crate::draft::Draft;
 use crate::queries;
 use crate::records::SecretTimerRecord;
+use crate::repository::SecretRecords;
 use crate::views::timers::SecretTimers;
 
 pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {

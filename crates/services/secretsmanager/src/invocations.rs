@@ -8,16 +8,18 @@ use std::time::Duration;
 use serde_json::json;
 use strongroom_core::failure::Failure;
 use strongroom_core::request::ATTEMPTS_MAX;
-use strongroom_core::storage::records::secrets::RunRecord;
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
 use strongroom_store::StoreError;
 
 use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
+use super::records::secrets::RunRecord;
+use super::repository::SecretRecords;
 use super::rotation_functions::RotationFunctions;
 use super::runs;
+use super::secret::Secret;
 
 /// The maximum number of concurrent invocations of one function.
 pub(super) const INVOCATIONS_PER_FUNCTION_MAX: usize = 8;

@@ -3,6 +3,8 @@
 //! A value is encrypted under a data key of its own, which only KMS calls with the caller's
 //! permissions create and decrypt. No plaintext is stored or cached.
 
+#![expect(missing_docs, reason = "public only to this workspace")]
+
 use strongroom_aws::error::{KmsException, Refusal, SecretsException};
 use strongroom_aws::kms::CONTENT_TYPE;
 use strongroom_aws::secretsmanager as wire;
@@ -41,12 +43,14 @@ pub mod records;
 pub mod recovery;
 mod replicas;
 mod replication;
+pub mod repository;
 mod retention;
 mod rotation;
 pub mod rotation_functions;
 mod rules;
 mod runs;
 pub mod schedule;
+pub mod secret;
 mod stages;
 mod tags;
 pub mod timers;
@@ -83,6 +87,7 @@ pub static DEFINITION: Definition = Definition {
     dependents: &[dependents::SECRETS],
     comparisons: comparison::COMPARISONS,
     needs: needs::NEEDS,
+    find_secret: Some(repository::attributes),
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };
 

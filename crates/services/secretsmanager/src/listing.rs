@@ -14,11 +14,13 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::page_tokens;
 use strongroom_core::storage::repository::Repository;
-use strongroom_core::storage::secrets::{Place, Secret, SecretName};
+use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_core::threads::aside::aside;
 
 use super::filters::Filter;
+use super::repository::SecretRecords;
 use super::rules::invalid_next_token;
+use super::secret::Secret;
 use super::views::catalog::{Catalog, Entry, Field, Position};
 use super::{accesses, description};
 

@@ -1,12 +1,15 @@
 //! What the access to a secret needs and implies: the keys of its versions, and its replicas.
 
+use std::sync::Arc;
+
 use strongroom_core::access::needs::{KeyNeed, Needs, Relation, Relative, Unrecorded, key_named};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::replicas;
 use strongroom_core::storage::repository::Repository;
-use strongroom_core::storage::secrets::{DEFAULT_KEY, Secret};
+use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName};
 
 use crate::dependents::{LIST_VERSIONS, version_keys};
+use crate::repository::SecretRecords;
+use crate::secret::Secret;
 
 const VERSION_KEY: &str = "SecretVersionId";
 
@@ -97,7 +100,7 @@ fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> 
     let Some(secret) = records.secret_with_arn(arn)? else {
         return Ok(Vec::new());
     };
-    let copies = replicas::of_secret(records, &secret)?.into_iter();
+    let copies = copies_of(records, &secret)?.into_iter();
     let relatives = copies.map(|copy| Relative {
         arn: copy.record.arn(),
         relation: Relation::Replica,
@@ -111,4 +114,27 @@ fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> 
         relation: Relation::ForeignCopy,
     });
     Ok(relatives.chain(foreign).collect())
+}
+
+/// Returns the primary of `secret` and its other replicas, except those in other accounts.
+fn copies_of(records: &Repository, secret: &Arc<Secret>) -> Result<Vec<Arc<Secret>>, Failure> {
+    let with_arn = |arn: &str| {
+        let place = SecretName::of_partial_arn(arn).map(|name| name.place());
+        let Some(place) = place.filter(|(account, _)| *account == secret.record.account) else {
+            return Ok(None);
+        };
+        let found = records.secret(&SecretName::at(&place, &secret.record.name))?;
+        Ok::<_, Failure>(found.filter(|found| found.record.arn() == arn))
+    };
+    let primary = match &secret.record.primary {
+        Some(primary) => with_arn(&primary.arn)?,
+        None => Some(Arc::clone(secret)),
+    };
+    let mut found = Vec::new();
+    for replica in primary.iter().flat_map(|primary| &primary.record.replicas) {
+        found.extend(with_arn(&replica.arn)?);
+    }
+    found.extend(primary);
+    found.retain(|other| other.record.region != secret.record.region);
+    Ok(found)
 }

@@ -12,6 +12,7 @@ use strongroom_core::unsealed::Core;
 use strongroom_core::usage::series::{Minute, note_sample};
 use strongroom_health::{Condition, Finding, OCCURRENCES_MAX};
 
+use super::repository::SecretRecords;
 use super::retention::writes_left;
 use super::versions::MAKE_ROOM;
 use super::views::timers::SecretTimers;

@@ -16,16 +16,16 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, Unreadable, refuse_with};
 use strongroom_core::identity::{bind_or_name, show};
 use strongroom_core::storage::records::Stored;
-use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::secrets::Secret;
 use strongroom_policy::bucket::is_public;
 use strongroom_policy::{Grammar, Policy};
 
 use super::change::{lock, save};
 use super::draft::Draft;
+use super::records::secrets::SecretRecord;
 use super::rules::{
     existing, invalid_next_token, invalid_parameter, require_active, require_manageable, targets,
 };
+use super::secret::Secret;
 
 /// The name of the only policy.
 const NAME: &str = "default";

@@ -1,19 +1,21 @@
 //! Reads and writes the values and timers of secrets. A commit that changes a secret keeps both
-//! consistent with its record, which the core caches.
+//! consistent with its record.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strongroom_core::failure::{Cause, Failure, Unreadable};
-use strongroom_core::storage::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
 use strongroom_core::storage::records::{Millis, Stored};
 use strongroom_core::storage::repository::{Changes, Repository};
 use strongroom_core::storage::scan::Listed;
-use strongroom_core::storage::secrets::{CURRENT, Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_store::{Cursor, Expect, Name, Table};
 
+use super::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
 use super::records::{DiscardedValuesRecord, SecretTimerRecord};
+use super::repository::{SecretChanges, SecretRecords};
 use super::retention::writes_left;
+use super::secret::{CURRENT, Secret};
 
 /// Larger values are read from the store each time.
 const CACHED_VALUE_BYTES_MAX: usize = 4 * 1024;
@@ -69,8 +71,11 @@ impl SecretQueries for Repository {
                 .ok_or(Cause::Inconsistent("a secret's value is missing"))?
                 .record,
         );
-        if current == Some(id) && value.ciphertext.len() <= CACHED_VALUE_BYTES_MAX {
-            self.cache_current_value(secret, &value);
+        if current == Some(id)
+            && value.ciphertext.len() <= CACHED_VALUE_BYTES_MAX
+            && secret.current.set(Arc::clone(&value)).is_ok()
+        {
+            self.grow_cached_secret(&secret.record.full_name(), value.size());
         }
         Ok(value)
     }

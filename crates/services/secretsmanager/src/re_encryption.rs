@@ -18,10 +18,6 @@ use strongroom_core::dependents::policies::{extend_to_successor, storable};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::request;
 use strongroom_core::request::direct::{Request, require_unchanged};
-use strongroom_core::storage::records::secrets::{
-    DataKeyRecord, PendingKeyRecord, SecretRecord, SecretValueRecord, VersionRecord,
-};
-use strongroom_core::storage::secrets::Secret;
 
 use crate::SERVICE;
 use crate::change::{lock, save};
@@ -29,8 +25,13 @@ use crate::dependents::version_keys;
 use crate::draft::Draft;
 use crate::encryption::{DataKey, KeyError, Keyring, Plaintext};
 use crate::queries::SecretQueries;
+use crate::records::secrets::{
+    DataKeyRecord, PendingKeyRecord, SecretRecord, SecretValueRecord, VersionRecord,
+};
 use crate::replication::{has_version, linked};
+use crate::repository::SecretRecords;
 use crate::rules::{invalid_request, is_regional_replica, targets};
+use crate::secret::Secret;
 
 /// The most values in one commit, which must fit in a transaction of etcd.
 const VALUES_PER_COMMIT: usize = 4;
@@ -223,7 +224,7 @@ fn primary_of(call: &Call<'_>, secret: &Arc<Secret>) -> Result<Arc<Secret>, Fail
              under the new key.",
         ));
     };
-    require_on_secret(call, "secretsmanager:UpdateSecret", &primary, &|_| {})?;
+    require_on_secret(call, "secretsmanager:UpdateSecret", &*primary, &|_| {})?;
     Ok(primary)
 }
 

@@ -19,15 +19,15 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, Unreadable};
 use strongroom_core::operation::Input;
 use strongroom_core::request;
-use strongroom_core::storage::records::secrets::{SecretRecord, ValueId, VersionRecord};
-use strongroom_core::storage::secrets::CURRENT;
 
 use super::encryption::Keyring;
 use super::listing::Query;
 use super::queries::SecretQueries;
+use super::records::secrets::{SecretRecord, ValueId, VersionRecord};
 use super::rules::{
     existing, invalid_parameter, invalid_request, not_found, require_active, targets,
 };
+use super::secret::CURRENT;
 use super::{accesses, deleted_versions, description};
 
 /// The default and maximum number of secrets in a batch.

@@ -1,9 +1,12 @@
-//! The stored form of timers and discarded values. The core defines the other records of secrets.
+//! The stored form of secrets, their timers and their discarded values.
+
+pub mod secrets;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
-use strongroom_core::storage::records::secrets::ValueId;
 use strongroom_core::storage::records::{Millis, records, text};
+
+use secrets::ValueId;
 
 /// When a secret needs attention.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -4,11 +4,10 @@
 use std::sync::Arc;
 
 use strongroom_aws::time::iso8601;
-use strongroom_core::access::authorize::secrets::look_up;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::Changes;
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::threads::locks::WriteGuard;
 use strongroom_core::unsealed::Core;
 
@@ -16,7 +15,9 @@ use super::change::{lock_for_timer, save_for_timer};
 use super::draft::Draft;
 use super::encryption::is_default;
 use super::replication;
+use super::repository::{SecretRecords, look_up};
 use super::rules::is_regional_replica;
+use super::secret::Secret;
 
 /// Returns the secret with this complete or partial ARN, unless it copies another secret's policy.
 pub fn find(core: &Core, arn: &str) -> Result<Arc<Secret>, Unchanged> {

@@ -11,11 +11,12 @@ use strongroom_base::id::Region;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::{PrimaryRecord, ReplicaRecord, SecretRecord};
 use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName};
 
 use super::change::{lock, save};
 use super::draft::Draft;
+use super::records::secrets::{PrimaryRecord, ReplicaRecord, SecretRecord};
+use super::repository::SecretRecords;
 use super::rules::{
     invalid_parameter, invalid_request, is_regional_replica, require_active, require_writable,
     targets,
@@ -129,7 +130,7 @@ impl Operation for StopReplicationToReplica {
             require_on_secret(
                 call,
                 "secretsmanager:DeleteResourcePolicy",
-                &secret,
+                &*secret,
                 &|_| {},
             )?;
             let primary = primary.as_ref().map(|primary| &primary.record);
@@ -238,7 +239,7 @@ async fn create(
         if !force.is_some_and(|force| force.0) || is_replicated(&old.record) {
             return Ok(Some(text::replica_name_taken(&name.name)));
         }
-        require_on_secret(call, ACTION, old, &|keys| {
+        require_on_secret(call, ACTION, &**old, &|keys| {
             condition_keys(Some(regions), force, keys)
         })?;
     }

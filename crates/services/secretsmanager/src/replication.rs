@@ -14,20 +14,22 @@ use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::identity::Identity;
 use strongroom_core::request::ATTEMPTS_MAX;
-use strongroom_core::storage::records::secrets::{
-    PendingKeyRecord, ReplicaRecord, SecretRecord, SecretValueRecord, ValueId, VersionRecord,
-};
 use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::storage::repository::{Changes, ROW_BYTES, Repository};
-use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS, Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::unsealed::Core;
 
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
 use super::encryption::{KeyError, Keyring, is_default};
 use super::queries::{SecretQueries, SecretWrites};
+use super::records::secrets::{
+    PendingKeyRecord, ReplicaRecord, SecretRecord, SecretValueRecord, ValueId, VersionRecord,
+};
+use super::repository::SecretRecords;
 use super::retention::{self, keeps_versions};
 use super::rules::invalid_request;
+use super::secret::{CURRENT, PENDING, PREVIOUS, Secret};
 use super::versions::{NO_VALUE, ROTATED};
 
 /// The permission that adding a replica requires besides its own.

@@ -12,12 +12,12 @@ use strongroom_core::access::authorize::{Keys, require_on_secret};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
-use strongroom_core::storage::records::secrets::{Retention, SecretRecord, VersionRecord};
 use strongroom_core::storage::records::{Stored, TagRecord};
-use strongroom_core::storage::secrets::{PREVIOUS, Secret};
 use strongroom_core::unsealed::Core;
 
+use super::records::secrets::{Retention, SecretRecord, VersionRecord};
 use super::rules::{TAGS_MAX, invalid_parameter, invalid_request, require_unreplicated};
+use super::secret::{PREVIOUS, Secret};
 use super::vault_settings::{MAX_VERSIONS_TAG, NEWEST, is_valid_limit, max_versions, value_of};
 use super::versions::{KEEP_VERSIONS_TAG, VERSIONS_MAX, count, destroy};
 

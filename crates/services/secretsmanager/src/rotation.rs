@@ -11,15 +11,15 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, require_on_arn};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::secrets::{RulesRecord, SecretRecord, SecretRotationRecord};
-use strongroom_core::storage::secrets::{CURRENT, Secret};
 use strongroom_core::unsealed::Core;
 
 use super::change::{lock, save, save_for_timer};
 use super::draft::Draft;
+use super::records::secrets::{RulesRecord, SecretRecord, SecretRotationRecord};
 use super::rotation_functions::RotationFunctions;
 use super::rules::{invalid_parameter, invalid_request, require_writable, targets};
 use super::schedule::{self, Schedule};
+use super::secret::{CURRENT, Secret};
 use super::{runs, versions, writing};
 
 /// Secrets Manager API, RotateSecret.

@@ -7,9 +7,12 @@ use strongroom_aws::secretsmanager::SecretIdType;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::unsealed::Core;
+
+use crate::records::secrets::SecretRecord;
+use crate::repository::SecretRecords;
+use crate::secret::Secret;
 
 /// The maximum number of tags of a secret.
 pub(super) const TAGS_MAX: usize = 50;
@@ -28,7 +31,7 @@ pub(super) fn targets(id: &SecretIdType) -> Vec<Target<'_>> {
 /// Returns the secret of the request. Errors: ResourceNotFoundException.
 pub(super) fn existing<O: Operation>(request: &Authorized<'_, O>) -> Result<Arc<Secret>, Failure> {
     let secret = request.secret()?.cloned();
-    secret.ok_or_else(|| not_found(text::NOT_FOUND))
+    Secret::downcast(secret.ok_or_else(|| not_found(text::NOT_FOUND))?)
 }
 
 /// Refuses a secret that has replicas, and a replica that still receives changes.

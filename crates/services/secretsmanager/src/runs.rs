@@ -12,13 +12,13 @@ use strongroom_core::audit::server_events::{encoded, event};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::Millis;
-use strongroom_core::storage::records::secrets::{RunRecord, SecretRecord, Step};
 use strongroom_core::storage::repository::Changes;
-use strongroom_core::storage::secrets::{CURRENT, PENDING, Secret};
 use strongroom_core::unsealed::Core;
 
 use super::draft::Draft;
 use super::queries::SecretQueries;
+use super::records::secrets::{RunRecord, SecretRecord, Step};
+use super::secret::{CURRENT, PENDING, Secret};
 use super::{schedule, versions};
 
 /// The pauses before the attempts after the first.

@@ -4,8 +4,8 @@ mod cron;
 
 use strongroom_base::UnixMillis;
 use strongroom_core::storage::records::Millis;
-use strongroom_core::storage::records::secrets::{RulesRecord, SecretRecord, WindowRecord};
 
+use super::records::secrets::{RulesRecord, SecretRecord, WindowRecord};
 use super::versions;
 use cron::Cron;
 

@@ -13,8 +13,6 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::operation::Input;
 use strongroom_core::page_tokens;
-use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
-use strongroom_core::storage::secrets::{CURRENT, Secret};
 use strongroom_core::threads::aside::aside;
 use strongroom_core::unsealed::Core;
 
@@ -22,9 +20,11 @@ use super::change::{lock, save};
 use super::draft::Draft;
 use super::encryption::Keyring;
 use super::queries::SecretQueries;
+use super::records::secrets::{SecretRecord, VersionRecord};
 use super::rules::{
     existing, invalid_next_token, invalid_parameter, not_found, require_writable, targets,
 };
+use super::secret::{CURRENT, Secret};
 use super::{accesses, description, versions};
 
 const PAGE_SIZE: usize = 100;

@@ -10,15 +10,15 @@ use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::TagRecord;
-use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::secrets::Secret;
 use strongroom_core::tags::{self, KeyCase, is_reserved, is_tag_character};
 
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::policies::require_kept_permission;
+use super::records::secrets::SecretRecord;
 use super::retention;
 use super::rules::{TAGS_MAX, invalid_parameter, invalid_request, require_manageable, targets};
+use super::secret::Secret;
 
 /// Secrets Manager API, TagResource.
 pub(super) struct TagResource;

@@ -72,7 +72,7 @@ async fn describe(bench: &Bench) -> Value {
 
 /// Returns the number of stored values of all secrets.
 fn stored_values(bench: &Bench) -> usize {
-    use strongroom_core::storage::records::secrets::SecretValueRecord;
+    use crate::records::secrets::SecretValueRecord;
     let table = strongroom_store::Table::SecretValues;
     let values = bench
         .core

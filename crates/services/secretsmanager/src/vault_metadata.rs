@@ -11,10 +11,10 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::operation::Input;
 use strongroom_core::storage::records::TagRecord;
-use strongroom_core::storage::records::secrets::SecretRecord;
 
 use super::change::lock;
 use super::deleted_versions::is_removed;
+use super::records::secrets::SecretRecord;
 use super::rules::{invalid_parameter, not_found, require_manageable};
 use super::tags::{self, TagResource};
 use super::vault_settings::{DROP_OLDEST, NEWEST};

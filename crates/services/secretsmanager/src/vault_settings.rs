@@ -1,7 +1,6 @@
 //! The settings in the metadata of Vault's KV engine, which tags hold.
 
-use strongroom_core::storage::records::secrets::SecretRecord;
-
+use super::records::secrets::SecretRecord;
 use super::versions::VERSIONS_MAX;
 
 /// The tag with the number of versions that a write leaves. 0 sets no limit.

@@ -8,13 +8,13 @@ use strongroom_aws::shape::NoOutput;
 use strongroom_aws::{boolean, integer, list, structure};
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::{DeletionRecord, SecretRecord};
 
 use super::change::{lock, save};
 use super::deleted_versions::{cancel_deletion, current_number, delete, keep_one, rescue};
 use super::deletion::{DAY, WINDOW_DAYS};
 use super::draft::Draft;
 use super::harms;
+use super::records::secrets::{DeletionRecord, SecretRecord};
 use super::retention::without_recovery;
 use super::rules::{not_found, require_unreplicated, require_writable, targets};
 use super::{runs, vault_settings, versions};

@@ -5,13 +5,11 @@ use std::collections::BTreeSet;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::storage::records::Millis;
-use strongroom_core::storage::records::secrets::{
-    LabelRecord, SecretRecord, ValueId, VersionRecord,
-};
-use strongroom_core::storage::secrets::{CURRENT, PENDING, PREVIOUS};
 
 use super::deleted_versions::DELETED;
+use super::records::secrets::{LabelRecord, SecretRecord, ValueId, VersionRecord};
 use super::rules::{invalid_parameter, invalid_request, limit_exceeded};
+use super::secret::{CURRENT, PENDING, PREVIOUS};
 
 /// A secret with this tag keeps all its versions, as databases need for their old keys.
 pub const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";

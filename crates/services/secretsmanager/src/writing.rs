@@ -15,16 +15,18 @@ use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target, re
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
 use strongroom_core::operation::Input;
-use strongroom_core::storage::records::secrets::SecretRecord;
-use strongroom_core::storage::secrets::{CURRENT, DEFAULT_KEY, PENDING, PREVIOUS, Secret};
+use strongroom_core::storage::secrets::DEFAULT_KEY;
 
 use super::change::{lock, save};
 use super::draft::Draft;
 use super::encryption::{KeyError, Keyring, Plaintext};
 use super::queries::SecretQueries;
+use super::records::secrets::SecretRecord;
+use super::repository::SecretRecords;
 use super::rules::{
     invalid_parameter, invalid_request, is_regional_replica, require_writable, targets,
 };
+use super::secret::{CURRENT, PENDING, PREVIOUS, Secret};
 use super::versions::ROTATED;
 use super::{deleted_versions, description, replication, schedule, vault_settings, versions};
 
@@ -112,7 +114,7 @@ async fn put<O: Operation<Input = PutSecretValueRequest>>(
     let (_guard, request, secret) = lock(request).await?;
     let mut draft = Draft::of(&secret);
     if conditions.may_restore && secret.record.deletion.is_some() {
-        require_on_secret(call, "secretsmanager:RestoreSecret", &secret, &|_| {})?;
+        require_on_secret(call, "secretsmanager:RestoreSecret", &*secret, &|_| {})?;
         deleted_versions::cancel_deletion(&mut draft.record);
     }
     require_writable(&draft.record)?;

@@ -3,13 +3,13 @@
 use strongroom_base::id::Region;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::key_process::CallError;
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{KeyState, Stored};
 use strongroom_key_protocol::ciphertext::material_id;
 use strongroom_key_protocol::command::Decrypt;
 use strongroom_key_protocol::context::canonical;
 use strongroom_key_protocol::scheme::EncryptionScheme;
 use strongroom_service_secretsmanager::from_backup::{SavedSecret, context, open};
+use strongroom_service_secretsmanager::records::secrets::SecretRecord;
 use strongroom_service_ssm::encryption::{self, CONTEXT_KEY, kms_ciphertext};
 use strongroom_service_ssm::from_backup::SavedParameter;
 use strongroom_service_ssm::queries::PARAMETERS;

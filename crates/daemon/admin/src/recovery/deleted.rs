@@ -2,11 +2,12 @@
 
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::records::{KeyRecord, Millis, Record};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_policy::ArnParts;
+use strongroom_service_secretsmanager::records::secrets::SecretRecord;
+use strongroom_service_secretsmanager::repository::SecretRecords;
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::{PARAMETERS, parameter};
 use strongroom_service_ssm::records::ParameterRecord;

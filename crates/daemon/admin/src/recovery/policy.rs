@@ -11,11 +11,11 @@ use strongroom_core::audit::server_events;
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::show;
 use strongroom_core::storage::key::Key;
-use strongroom_core::storage::secrets::Secret;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, DOCUMENT_BYTES_MAX, Grammar, Policy};
 use strongroom_service_kms::recovery as keys;
 use strongroom_service_secretsmanager::recovery as secrets;
+use strongroom_service_secretsmanager::secret::Secret;
 
 use super::{Reply, audit_success, guardrail_note, refused};
 

@@ -10,7 +10,6 @@ use strongroom_audit::{Outcome, Record};
 use strongroom_aws::kms::KeyLastUsageTrackingOperation;
 use strongroom_core::audit::log::{content, segments};
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::secrets::CURRENT;
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::credentials::credential_of;
 use strongroom_core::usage::last_use::Use;
@@ -75,9 +74,9 @@ fn note(core: &Core, record: &Record) {
 /// A label may have moved since the call, so this can be a later version.
 fn version_read(core: &Core, record: &Record, arn: &str) -> Option<String> {
     let parameter = |name| record.parameters.as_ref()?.get(name)?.as_text();
-    let secret = core.records.secret_with_arn(arn).ok()??;
-    let label = parameter("versionStage").unwrap_or(CURRENT);
-    let id = parameter("versionId").or_else(|| secret.record.labelled(label));
+    let secret = core.catalog.secret_with_arn(&core.records, arn).ok()??;
+    let label = parameter("versionStage");
+    let id = parameter("versionId").or_else(|| secret.version_id(label));
     id.map(str::to_owned)
 }
 

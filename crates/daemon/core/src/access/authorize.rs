@@ -35,7 +35,7 @@ use crate::storage::buckets::Bucket;
 use crate::storage::key::{Key, KeyName, alias_arn};
 use crate::storage::records::{AliasRecord, GrantRecord, Stored};
 use crate::storage::repository::{AliasName, Changes};
-use crate::storage::secrets::Secret;
+use crate::storage::secrets::SecretAttributes;
 use crate::unsealed::{Core, SeenAlias};
 
 pub use buckets::denied_in_bucket;
@@ -257,7 +257,7 @@ enum Resource {
     Role(Arc<Role>),
     Bucket(Arc<Bucket>),
     /// `None` if the secret does not exist.
-    Secret(Option<Arc<Secret>>),
+    Secret(Option<Arc<dyn SecretAttributes>>),
 }
 
 impl Resource {
@@ -784,7 +784,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
     }
 
     /// Returns the secret of the first target, if it exists.
-    pub fn secret(&self) -> Result<Option<&Arc<Secret>>, Failure> {
+    pub fn secret(&self) -> Result<Option<&Arc<dyn SecretAttributes>>, Failure> {
         match self.resources.first() {
             Some(Resource::Secret(secret)) => Ok(secret.as_ref()),
             _ => Err(no_such_resource()),

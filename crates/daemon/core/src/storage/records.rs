@@ -17,7 +17,6 @@ mod mfa_devices;
 mod oidc_providers;
 pub mod restores;
 mod secret_fields;
-pub mod secrets;
 mod series;
 mod service_keys;
 mod space_shares;

@@ -20,7 +20,6 @@ mod recovery;
 mod replication;
 mod restrictions;
 mod revisions;
-mod secrets;
 mod series;
 mod service_keys;
 mod space_shares;
@@ -58,7 +57,7 @@ use crate::storage::records::{
     Stored, TimerKind, TimerRecord, text,
 };
 use crate::storage::scan::Listed;
-use crate::storage::secrets::{Secret, SecretName};
+use crate::storage::secrets::SecretName;
 use crate::storage::timers::Timers;
 use crate::threads::queue::{Queue, Resource};
 use crate::threads::scope;
@@ -67,7 +66,7 @@ pub use audit_keys::AUDIT_KEYS_MAX;
 use changing::Changing;
 use counts::{Change, Counted, Counts};
 use damage::Damage;
-pub use damage::Readable;
+pub use damage::{FromRow, Readable};
 pub use grants::Retiring;
 use grants::{Granted, GranteeName};
 use identities::{Entities, InvalidatedEntity, table};
@@ -139,7 +138,7 @@ pub struct Repository {
     grantees: Cache<GranteeName, Granted>,
     buckets: Cache<String, Bucket>,
     key_stores: Cache<KeyStoreName, Erased>,
-    secrets: Cache<SecretName, Secret>,
+    secrets: Cache<SecretName, Erased>,
     members: Cache<Vec<u8>, Erased>,
     views: AllViews,
     data_trails: Cache<AccountId, Erased>,

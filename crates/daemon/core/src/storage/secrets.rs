@@ -1,25 +1,14 @@
-//! The in-memory form of a secret, its name and ARN, and accessors for its record. Values stay
-//! encrypted here.
+//! The name and ARN of a secret, and the attributes that the core reads. Its record belongs to
+//! Secrets Manager.
 
-use std::sync::{Arc, OnceLock};
+use std::any::Any;
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
-use strongroom_policy::{CompiledPolicy, Grammar};
-use strongroom_store::Table;
+use strongroom_policy::CompiledPolicy;
 
-use super::entities::compile;
-use super::propagation::Propagation;
-use super::records::secrets::{SecretRecord, SecretValueRecord, VersionRecord};
-use super::records::{Millis, Stored, text};
-use crate::failure::Unreadable;
+use super::records::{Millis, TagRecord, text};
 
-/// The label of the version that readers get by default.
-pub const CURRENT: &str = "AWSCURRENT";
-/// The label of the version that a rotation prepares.
-pub const PENDING: &str = "AWSPENDING";
-/// The label of the version that was current before.
-pub const PREVIOUS: &str = "AWSPREVIOUS";
 /// The alias of the AWS managed key.
 pub const DEFAULT_KEY: &str = "alias/aws/secretsmanager";
 /// The number of random characters that end an ARN.
@@ -88,114 +77,39 @@ impl SecretName {
     }
 }
 
-/// A secret.
-pub struct Secret {
-    /// The version of the record, which a commit must expect.
-    pub version: u64,
-    pub record: SecretRecord,
-    /// Whether every node has this version.
-    pub propagation: Propagation,
-    pub arn: String,
-    pub policy: Option<Box<CompiledPolicy>>,
-    /// The encrypted value of the current version, once it was read and if it is small.
-    pub current: OnceLock<Arc<SecretValueRecord>>,
-}
+/// A secret as authorization and the reports of standbys see it.
+pub trait SecretAttributes: Any + Send + Sync {
+    fn arn(&self) -> &str;
 
-impl Secret {
-    /// Builds a secret from its record, and compiles its policy.
-    pub fn load(Stored { version, record }: Stored<SecretRecord>) -> Result<Self, Unreadable> {
-        let policy = record.policy.as_deref();
-        let policy = policy.map(|document| compile(document, Grammar::Key).map(Box::new));
-        Ok(Self {
-            version,
-            arn: record.arn(),
-            policy: policy.transpose()?,
-            record,
-            propagation: Propagation::new(Table::Secrets),
-            current: OnceLock::new(),
-        })
-    }
-}
+    /// Returns the owner.
+    fn account(&self) -> AccountId;
 
-impl SecretRecord {
-    /// Returns a secret that has nothing but its name.
-    pub fn new(name: SecretName, suffix: String, created: Millis) -> Self {
-        Self {
-            account: name.account,
-            region: name.region,
-            name: name.name,
-            suffix,
-            created,
-            changed: created,
-            accessed: None,
-            description: None,
-            kms_key_id: None,
-            tags: Vec::new(),
-            policy: None,
-            versions: Vec::new(),
-            labels: Vec::new(),
-            last_number: 0,
-            deletion: None,
-            rotation: None,
-            replicas: Vec::new(),
-            primary: None,
-            policy_origins: None,
-            custom_metadata: None,
-            retention: None,
-        }
-    }
+    fn tags(&self) -> &[TagRecord];
 
-    /// Returns the account, Region and name of the secret.
-    pub fn full_name(&self) -> SecretName {
-        SecretName {
-            account: self.account,
-            region: self.region.clone(),
-            name: self.name.clone(),
-        }
-    }
+    /// Returns the resource policy.
+    fn policy(&self) -> Option<&CompiledPolicy>;
 
-    /// Returns the ARN.
-    pub fn arn(&self) -> String {
-        self.full_name().arn(&self.suffix)
-    }
+    /// Returns the stored text of the resource policy.
+    fn policy_document(&self) -> Option<&str>;
 
-    /// Returns the version with this id.
-    pub fn version(&self, id: &str) -> Option<&VersionRecord> {
-        self.versions.iter().rfind(|version| version.id == id)
-    }
+    /// Returns the ARNs of former primaries that the resource policy came from.
+    fn former_primaries(&self) -> &[String];
 
-    /// Returns the id of the version that has `label`.
-    pub fn labelled(&self, label: &str) -> Option<&str> {
-        let found = self.labels.iter().find(|known| known.label == label);
-        found.map(|known| known.version_id.as_str())
-    }
-
-    /// Returns the labels of a version.
-    pub fn labels_of<'s>(&'s self, id: &'s str) -> impl Iterator<Item = &'s str> {
-        let own = self
-            .labels
-            .iter()
-            .filter(move |known| known.version_id == id);
-        own.map(|known| known.label.as_str())
-    }
-
-    /// Returns the ARN of the rotation function.
-    pub fn rotation_function(&self) -> Option<&str> {
-        self.rotation.as_ref()?.function.as_deref()
-    }
+    /// Returns the ARN of the primary, if this secret is a replica.
+    fn primary_arn(&self) -> Option<&str>;
 
     /// Returns the Region of the primary, if this secret has or is a replica in another Region.
-    pub fn primary_region(&self) -> Option<Region> {
-        if let Some(primary) = &self.primary {
-            let region = SecretName::of_arn(&primary.arn)?.region;
-            return (region != self.region).then_some(region);
-        }
-        let mut replicas = self
-            .replicas
-            .iter()
-            .filter_map(|one| SecretName::of_arn(&one.arn));
-        (replicas.any(|replica| replica.region != self.region)).then(|| self.region.clone())
-    }
+    fn primary_region(&self) -> Option<Region>;
+
+    /// Returns the ARN of the rotation function.
+    fn rotation_function(&self) -> Option<&str>;
+
+    /// Returns the id of the version that has `label`, which defaults to AWSCURRENT.
+    fn version_id(&self, label: Option<&str>) -> Option<&str>;
+
+    /// Returns the stored day of the last read of a version, or of the secret if it has no such
+    /// version.
+    fn last_read(&self, version_id: &str) -> Option<Millis>;
 }
 
 /// Returns the ARN that `key_id` means in the account and Region of a secret. A caller of another

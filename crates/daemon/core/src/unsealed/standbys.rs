@@ -59,7 +59,10 @@ impl UseReport {
             name: name.to_owned(),
             keys: core.last_uses.unstored(core),
             credentials: core.signers.uses.unstored(core),
-            secrets: core.extensions.get::<SecretReads>().unstored(core),
+            secrets: core
+                .extensions
+                .get::<SecretReads>()
+                .unstored(|arn| core.catalog.secret_with_arn(&core.records, arn)),
         }
     }
 

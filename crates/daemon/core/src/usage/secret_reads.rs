@@ -2,12 +2,14 @@
 //! serving standby reports them to the main site instead.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use strongroom_base::UnixMillis;
 
-use crate::state::State;
+use crate::failure::Failure;
 use crate::storage::records::Millis;
+use crate::storage::secrets::SecretAttributes;
 use crate::threads::sharded::{SHARDS, Sharded};
 
 /// The maximum number of secrets in the buffer. A read that does not fit is dropped, and a later
@@ -18,6 +20,8 @@ const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// The day of the last read, by version ID. An unknown version ID updates only the date of the
 /// secret itself.
 pub type Days = BTreeMap<String, Millis>;
+
+type Lookup = Result<Option<Arc<dyn SecretAttributes>>, Failure>;
 
 /// The reads that are not stored yet.
 #[derive(Default)]
@@ -68,12 +72,13 @@ impl SecretReads {
         self.has_added.load(Ordering::Relaxed)
     }
 
-    /// Returns the reads that the store of a standby lacks, and forgets the others.
-    pub(crate) fn unstored(&self, state: &State) -> Vec<(String, Days)> {
+    /// Returns the reads that the store of a standby lacks, and forgets the others. `find` returns
+    /// the stored secret with an ARN.
+    pub(crate) fn unstored(&self, find: impl Fn(&str) -> Lookup) -> Vec<(String, Days)> {
         self.has_added.store(false, Ordering::Relaxed);
         let mut reads = self.days.all();
         reads.retain(|(arn, days)| {
-            let is_obsolete = is_obsolete(state, arn, days);
+            let is_obsolete = is_obsolete(find(arn), days);
             if is_obsolete {
                 self.forget(arn, days);
             }
@@ -83,12 +88,11 @@ impl SecretReads {
     }
 }
 
-fn is_obsolete(state: &State, arn: &str, days: &Days) -> bool {
-    match state.records.secret_with_arn(arn) {
-        Ok(Some(secret)) => days.iter().all(|(id, day)| {
-            let version = secret.record.version(id);
-            version.map_or(secret.record.accessed, |version| version.accessed) >= Some(*day)
-        }),
+fn is_obsolete(found: Lookup, days: &Days) -> bool {
+    match found {
+        Ok(Some(secret)) => days
+            .iter()
+            .all(|(id, day)| secret.last_read(id) >= Some(*day)),
         Ok(None) => true,
         Err(_) => false,
     }

@@ -25,6 +25,7 @@ use strongroom_core::unsealed::Core;
 use strongroom_service_iam as iam;
 use strongroom_service_kms as kms;
 use strongroom_service_secretsmanager as secretsmanager;
+use strongroom_service_secretsmanager::repository::SecretRecords;
 use strongroom_service_ssm as ssm;
 use tokio::task::JoinSet;
 

@@ -1,7 +1,7 @@
 //! The parsers of Secrets Manager.
 
 use strongroom_base::UnixMillis;
-use strongroom_core::storage::records::secrets::RulesRecord;
+use strongroom_service_secretsmanager::records::secrets::RulesRecord;
 use strongroom_service_secretsmanager::schedule::Schedule;
 
 /// Returns the start and the end of the first window after `time`, if the schedule is valid.

@@ -177,7 +177,7 @@ impl Rules {
                     resource_policy: ResourcePolicy::Beside(&policy.compiled),
                     ..*case
                 };
-                let origins = secrets::policy_origins(secret);
+                let origins = secrets::policy_origins(&**secret);
                 let levels = origins.map(|arn| not_denied_as(arn, policy, &case, period, &values));
                 levels.fold(Level::of(&case, &[], period, &values), Level::and)
             }

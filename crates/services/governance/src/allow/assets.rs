@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use strongroom_aws::strongroom::{AssetType, EventTime, HeldPermission, kind_and_name};
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::secrets::{UNKNOWN_SUFFIX, look_up};
+use strongroom_core::access::authorize::secrets::UNKNOWN_SUFFIX;
 use strongroom_core::access::authorize::{Requester, ResourceRef, Verdict};
 use strongroom_core::access::needs::Relation;
 use strongroom_core::access::resolve::{self, Naming, Reference};
@@ -18,6 +18,7 @@ use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{ArnParts, matches_pattern};
 use strongroom_service_kms::actions::Actions;
+use strongroom_service_secretsmanager::repository::look_up;
 use strongroom_service_ssm::name::{ParameterName, relative};
 use strongroom_store::Cursor;
 

@@ -24,9 +24,11 @@ use strongroom_core::storage::buckets::Bucket;
 use strongroom_core::storage::key::{Key, alias_arn};
 use strongroom_core::storage::records::{GrantId, KeyState, SessionOf, SessionRecord, TagRecord};
 use strongroom_core::storage::repository::{EntityName, Repository};
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, Context, Decision, MapContext, Outcome, Principal, Values, folded};
+use strongroom_service_secretsmanager::repository::{SecretRecords, look_up};
+use strongroom_service_secretsmanager::secret::Secret;
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
 
@@ -137,7 +139,7 @@ impl Resource {
     /// Adds the condition keys that every request about it has.
     pub(crate) fn condition_keys(&self, keys: &mut Keys<'_>) {
         if let Self::Secret(secret) = self {
-            secrets::condition_keys(secret, keys);
+            secrets::condition_keys(&**secret, keys);
         }
     }
 
@@ -174,7 +176,7 @@ impl Resource {
         // A replica is also subject to a Deny that names its primary.
         if let Self::Secret(secret) = self
             && let Verdict::Denied(Denied(denial)) =
-                secrets::decide(requester, action, secret, fill)?
+                secrets::decide(requester, action, &**secret, fill)?
         {
             decision.outcome = Outcome::Denied(denial);
         }
@@ -191,7 +193,7 @@ impl Resource {
                 ResourceRef::Guarded(arn, account, &role.trust, &role.record.tags)
             }
             Self::Key(key, _) => ResourceRef::Key(key),
-            Self::Secret(secret) => secrets::resource_ref(secret),
+            Self::Secret(secret) => secrets::resource_ref(&**secret),
             Self::InBucket(arn, bucket) => ResourceRef::InBucket(arn, bucket),
         }
     }
@@ -701,7 +703,7 @@ impl Finding<'_> {
     }
 
     fn secret(&self, arn: &str) -> Result<Resource, Unexplained> {
-        match secrets::look_up(self.core, (self.caller.account, self.region), arn)? {
+        match look_up(self.core, (self.caller.account, self.region), arn)? {
             Some(secret)
                 if secret.policy.is_none() && secret.record.account != self.caller.account =>
             {

@@ -15,6 +15,7 @@ use strongroom_core::storage::secrets::DEFAULT_KEY;
 use strongroom_core::storage::session_source::SessionSources;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::{Arn, Decision, applicable};
+use strongroom_service_secretsmanager::repository::SecretRecords;
 
 use super::asked::{Finding, Posed, Resource, caller_with_id, entity, region};
 use super::dependence::{Dependence, SessionGrants};

@@ -1,8 +1,9 @@
 use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
 use strongroom_core::identity::Caller;
-use strongroom_core::storage::records::secrets::SecretValueRecord;
 use strongroom_service_secretsmanager::dependents::version_keys;
+use strongroom_service_secretsmanager::records::secrets::SecretValueRecord;
+use strongroom_service_secretsmanager::repository::SecretRecords;
 use strongroom_store::{Marker, StoreVersion, Table};
 
 use crate::SERVICE;

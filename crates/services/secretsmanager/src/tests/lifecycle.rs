@@ -1,13 +1,13 @@
 use serde_json::{Value, json};
 use std::sync::atomic::Ordering;
 use strongroom_core::storage::records::Record;
-use strongroom_core::storage::records::secrets::SecretValueRecord;
 use strongroom_workbench::DAY;
 
 use strongroom_store::Table;
 
 use super::{describe, put, read, stored_values};
 use crate::queries::SecretQueries;
+use crate::records::secrets::SecretValueRecord;
 use crate::timers;
 use crate::workbench::Bench;
 

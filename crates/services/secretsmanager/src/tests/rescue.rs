@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 use strongroom_core::storage::records::Millis;
-use strongroom_core::storage::records::secrets::DeletionRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_workbench::DAY;
 
 use super::{describe, put, read, stored_values};
 use crate::queries::SecretQueries;
+use crate::records::secrets::DeletionRecord;
+use crate::repository::SecretRecords;
 use crate::timers;
 use crate::workbench::Bench;
 

@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 use strongroom_core::identity::Caller;
-use strongroom_core::storage::records::secrets::{Retention, SecretRecord, VersionRecord};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_store::Expect;
@@ -10,6 +9,8 @@ use strongroom_workbench::DAY;
 
 use super::{HOME, allow, describe, put};
 use crate::queries::SecretQueries;
+use crate::records::secrets::{Retention, SecretRecord, VersionRecord};
+use crate::repository::{SecretChanges, SecretRecords};
 use crate::vault_settings::{MAX_VERSIONS_TAG as LIMIT, max_versions};
 use crate::workbench::Bench;
 use crate::{KEEP_VERSIONS_TAG as KEEP, retention};

@@ -17,6 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::{HOME, allow, describe, read, stored_values, token};
 use crate::queries::SecretQueries;
+use crate::repository::SecretRecords;
 use crate::rotation_functions::{FunctionOptions, RotationFunctions};
 use crate::version_deletion::DeleteVersions;
 use crate::views::timers::SecretTimers;

@@ -9,12 +9,14 @@ use strongroom_aws::secretsmanager::{SortByType, SortOrderType};
 use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::TagRecord;
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::repository::views::{Changed, View};
 use strongroom_core::storage::scan::Listed;
 use strongroom_core::storage::secrets::{Place, SecretName};
 use strongroom_store::Cursor;
+
+use crate::records::secrets::SecretRecord;
+use crate::repository::SecretRecords;
 
 /// The maximum number of words of a description that are indexed.
 const INDEXED_WORDS_MAX: usize = 16;

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use strongroom_aws::json::{Json, Writer};
 use strongroom_aws::time::iso8601;
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::secrets::{SecretRecord, VersionRecord};
-use strongroom_core::storage::secrets::{Secret, SecretName};
+use strongroom_core::storage::secrets::SecretName;
 use strongroom_service_secretsmanager::deleted_versions::{current_number, is_removed};
 use strongroom_service_secretsmanager::keeps_versions;
+use strongroom_service_secretsmanager::records::secrets::{SecretRecord, VersionRecord};
+use strongroom_service_secretsmanager::repository::SecretRecords;
+use strongroom_service_secretsmanager::secret::Secret;
 use strongroom_service_secretsmanager::vault_settings::{is_cas_required, max_versions};
 
 use crate::client::{Client, member, text};

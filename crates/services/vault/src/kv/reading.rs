@@ -5,8 +5,8 @@ use strongroom_aws::error::SecretsException;
 use strongroom_aws::json::{self, Json, Writer};
 use strongroom_core::failure::Failure;
 use strongroom_core::request::ATTEMPTS_MAX;
-use strongroom_core::storage::records::secrets::SecretRecord;
 use strongroom_service_secretsmanager::deleted_versions::{current_number, is_removed};
+use strongroom_service_secretsmanager::records::secrets::SecretRecord;
 use strongroom_service_secretsmanager::vault_settings::PLACEHOLDER;
 
 use super::metadata::{peek, recent_numbers, version_of, write_destroyed_version, write_version};

@@ -1,10 +1,11 @@
 //! A KV path with as many versions as a secret holds.
 
 use serde_json::{Value, json};
-use strongroom_core::storage::records::secrets::VersionRecord;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_service_secretsmanager::KEEP_VERSIONS_TAG;
+use strongroom_service_secretsmanager::records::secrets::VersionRecord;
+use strongroom_service_secretsmanager::repository::{SecretChanges, SecretRecords};
 use strongroom_store::Expect;
 
 use super::Program;

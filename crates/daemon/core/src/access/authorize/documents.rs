@@ -99,8 +99,8 @@ impl Requester<'_> {
                 (name, bucket.record.policy.clone(), Grammar::Key)
             }
             ResourceRef::Shared(arn, ..) => {
-                let secret = records.secret_with_arn(arn)?;
-                let policy = secret.and_then(|secret| secret.record.policy.clone());
+                let secret = self.core.catalog.secret_with_arn(records, arn)?;
+                let policy = secret.and_then(|secret| secret.policy_document().map(str::to_owned));
                 (format!("resource policy of {arn}"), policy, Grammar::Key)
             }
         };

@@ -12,7 +12,7 @@ use super::{Denied, Keys, Requester, Resource, ResourceRef, TargetCheck, Verdict
 use crate::call::Call;
 use crate::failure::{Failure, refuse_with};
 use crate::storage::records::TagRecord;
-use crate::storage::secrets::{Secret, SecretName};
+use crate::storage::secrets::{SecretAttributes, SecretName};
 use crate::unsealed::Core;
 
 /// Stands for the suffix of a secret that does not exist. `*` and `??????` in a policy match it.
@@ -31,21 +31,21 @@ impl<'r> TargetCheck<'r, '_> {
                 false => Err(self.unseen()),
             };
         };
-        let resource_ref = match (&secret.policy, is_own) {
+        let resource_ref = match (secret.policy(), is_own) {
             (None, false) => return Err(self.unseen()),
-            _ => resource_ref(&secret),
+            _ => resource_ref(&*secret),
         };
         if is_own {
-            call.note_resource(secret.arn.clone());
+            call.note_resource(secret.arn().to_owned());
         }
         let fill = |keys: &mut Keys<'r>| {
             (self.fill)(keys);
-            condition_keys(&secret, keys);
+            condition_keys(&*secret, keys);
         };
-        let denied = match decide(self.requester, self.action, &secret, &fill)? {
+        let denied = match decide(self.requester, self.action, &*secret, &fill)? {
             Verdict::Allowed if is_own => return Ok(Resource::Secret(Some(secret))),
             Verdict::Allowed => {
-                call.note_foreign_resource(secret.arn.clone(), secret.record.account);
+                call.note_foreign_resource(secret.arn().to_owned(), secret.account());
                 return Ok(Resource::Secret(Some(secret)));
             }
             Verdict::Denied(denied) => denied,
@@ -117,15 +117,15 @@ impl<'r> TargetCheck<'r, '_> {
 pub fn require_on_secret<'i>(
     call: &Call<'_>,
     action: &str,
-    secret: &Secret,
+    secret: &dyn SecretAttributes,
     fill: &dyn Fn(&mut Keys<'i>),
 ) -> Result<(), Failure> {
     let fill = |keys: &mut Keys<'i>| {
         fill(keys);
         condition_keys(secret, keys);
     };
-    let is_own = secret.record.account == call.caller.account;
-    if !is_own && secret.policy.is_none() {
+    let is_own = secret.account() == call.caller.account;
+    if !is_own && secret.policy().is_none() {
         let text = text::denied_unseen(&call.caller.arn, action);
         return Err(refuse_with(KmsException::AccessDenied, text));
     }
@@ -141,7 +141,7 @@ pub fn require_on_secret<'i>(
                     &fill,
                 ));
             }
-            Err(requester.refusal(action, Where::Resource(&secret.arn), &denied))
+            Err(requester.refusal(action, Where::Resource(secret.arn()), &denied))
         }
     }
 }
@@ -159,19 +159,18 @@ pub fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Fa
 pub fn decide<'i>(
     requester: &Requester<'_>,
     action: &str,
-    secret: &Secret,
+    secret: &dyn SecretAttributes,
     fill: &dyn Fn(&mut Keys<'i>),
 ) -> Result<Verdict, Failure> {
-    let record = &secret.record;
     let verdict = requester.decide(action, &resource_ref(secret), fill)?;
-    let (Some(policy), Verdict::Allowed) = (&secret.policy, &verdict) else {
+    let (Some(policy), Verdict::Allowed) = (secret.policy(), &verdict) else {
         return Ok(verdict);
     };
     for arn in policy_origins(secret) {
-        let as_primary = ResourceRef::Shared(arn, record.account, policy, &record.tags);
+        let as_primary = ResourceRef::Shared(arn, secret.account(), policy, secret.tags());
         let fill = |keys: &mut Keys<'i>| {
             // The first value of a key counts.
-            keys.one("secretsmanager:secretid", arn.clone());
+            keys.one("secretsmanager:secretid", arn.to_owned());
             fill(keys);
         };
         // Only the resource policy is replicated. Other policies refer to the replica by its own
@@ -180,7 +179,7 @@ pub fn decide<'i>(
             action,
             resource: strongroom_policy::Resource {
                 arn: Some(arn),
-                owner: record.account,
+                owner: secret.account(),
             },
             caller: &requester.caller.principal(),
             context: &requester.context(action, &as_primary, &fill),
@@ -201,11 +200,11 @@ pub fn decide<'i>(
 }
 
 /// Returns the other ARNs under which a Deny of the secret's policy applies to it.
-pub fn policy_origins(secret: &Secret) -> impl Iterator<Item = &String> {
-    let record = &secret.record;
-    let primary = record.primary.as_ref().map(|primary| &primary.arn);
-    let primary = primary.filter(|_| record.primary_region().is_some());
-    record.policy_origins.iter().flatten().chain(primary)
+pub fn policy_origins(secret: &dyn SecretAttributes) -> impl Iterator<Item = &str> {
+    let primary = secret.primary_arn();
+    let primary = primary.filter(|_| secret.primary_region().is_some());
+    let former = secret.former_primaries().iter().map(String::as_str);
+    former.chain(primary)
 }
 
 /// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN
@@ -214,41 +213,38 @@ pub fn look_up(
     core: &Core,
     (account, region): (AccountId, &Region),
     reference: &str,
-) -> Result<Option<Arc<Secret>>, Failure> {
+) -> Result<Option<Arc<dyn SecretAttributes>>, Failure> {
     let Some(name) = SecretName::of_partial_arn(reference) else {
-        return core
-            .records
-            .secret(&SecretName::at(&(account, region.clone()), reference));
+        let name = SecretName::at(&(account, region.clone()), reference);
+        return core.catalog.secret(&core.records, &name);
     };
     if name.region != *region {
         return Ok(None);
     }
-    match core.records.secret_with_arn(reference)? {
+    match core.catalog.secret_with_arn(&core.records, reference)? {
         Some(secret) => Ok(Some(secret)),
-        None => core.records.secret(&name),
+        None => core.catalog.secret(&core.records, &name),
     }
 }
 
 /// Returns a secret as a resource for authorization. One without a policy must belong to the
 /// caller's account.
-pub fn resource_ref(secret: &Secret) -> ResourceRef<'_> {
-    let record = &secret.record;
-    match &secret.policy {
-        Some(policy) => ResourceRef::Shared(&secret.arn, record.account, policy, &record.tags),
-        None => ResourceRef::Own(&secret.arn, &record.tags),
+pub fn resource_ref(secret: &dyn SecretAttributes) -> ResourceRef<'_> {
+    match secret.policy() {
+        Some(policy) => ResourceRef::Shared(secret.arn(), secret.account(), policy, secret.tags()),
+        None => ResourceRef::Own(secret.arn(), secret.tags()),
     }
 }
 
 /// Service Authorization Reference, "Condition keys for AWS Secrets Manager".
-pub fn condition_keys(secret: &Secret, keys: &mut Keys<'_>) {
-    let record = &secret.record;
-    keys.one("secretsmanager:secretid", secret.arn.clone());
+pub fn condition_keys(secret: &dyn SecretAttributes, keys: &mut Keys<'_>) {
+    keys.one("secretsmanager:secretid", secret.arn().to_owned());
     keys.maybe(
         "secretsmanager:secretprimaryregion",
-        record.primary_region().map(|region| region.to_string()),
+        secret.primary_region().map(|region| region.to_string()),
     );
     keys.maybe(
         "secretsmanager:resource/allowrotationlambdaarn",
-        record.rotation_function().map(str::to_owned),
+        secret.rotation_function().map(str::to_owned),
     );
 }

@@ -52,7 +52,7 @@ struct Damaged {
 }
 
 /// A value that is decoded from one row.
-pub(super) trait FromRow: Sized {
+pub trait FromRow: Sized {
     fn from_row(row: &Row) -> Result<Self, Unreadable>;
 }
 
@@ -290,7 +290,7 @@ impl Repository {
     }
 
     /// Reads and decodes a row, and notes it if it is damaged.
-    pub(super) fn read_row<T: FromRow>(&self, name: &Name) -> Result<Option<T>, Failure> {
+    pub fn read_row<T: FromRow>(&self, name: &Name) -> Result<Option<T>, Failure> {
         let key = self.store.store_key(name)?;
         let row = self.store.get_stored(&key).transpose();
         row.map(|row| self.decode(&key, &|| name.clone(), row))

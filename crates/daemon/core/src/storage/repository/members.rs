@@ -10,6 +10,7 @@ use strongroom_base::memory;
 use super::{Changes, Invalidation, Repository};
 use crate::failure::{Cause, Failure};
 use crate::storage::cache::Cache;
+use crate::storage::secrets::SecretName;
 
 /// A cached record of a service.
 pub(super) type Erased = dyn Any + Send + Sync;
@@ -35,12 +36,32 @@ impl Repository {
     ) -> Result<Option<Arc<V>>, Failure> {
         cached_erased(&self.data_trails, account, read)
     }
+
+    /// Returns the cached secret, or calls `read`. Every commit that changes it must name it with
+    /// [`Changes::invalidating_secret`].
+    pub fn cached_secret<V: Any + Send + Sync>(
+        &self,
+        name: &SecretName,
+        read: impl FnOnce() -> Result<Option<V>, Failure>,
+    ) -> Result<Option<Arc<V>>, Failure> {
+        cached_erased(&self.secrets, name, read)
+    }
+
+    /// Adds `bytes` to the weight of a cached secret that has grown in place.
+    pub fn grow_cached_secret(&self, name: &SecretName, bytes: usize) {
+        self.secrets.grow(name, bytes);
+    }
 }
 
 impl Changes {
     /// Invalidates the cached trails of `account` on every node.
     pub fn invalidating_trails(self, account: AccountId) -> Self {
         self.touching(Invalidation::Trails(account))
+    }
+
+    /// Invalidates the cached secret on every node.
+    pub fn invalidating_secret(self, name: SecretName) -> Self {
+        self.touching(Invalidation::Secret(name))
     }
 }
 

@@ -2,8 +2,7 @@
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
-
-use super::{Millis, TagRecord, records, text};
+use strongroom_core::storage::records::{Millis, TagRecord, records, text};
 
 /// A secret, without its values.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

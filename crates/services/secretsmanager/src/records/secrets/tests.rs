@@ -1,9 +1,9 @@
 use std::fmt::Debug;
 
 use strongroom_base::hex;
+use strongroom_core::storage::records::Record;
 
 use super::*;
-use crate::storage::records::Record;
 
 fn check<R: Record + PartialEq + Debug>(record: &R, bytes: &str) {
     assert_eq!(hex::encode(&record.to_bytes()), bytes);
