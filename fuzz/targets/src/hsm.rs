@@ -1,5 +1,5 @@
-//! A key process for targets: a real core without a process. Its domain, its keys and one ciphertext are made once, from
-//! counted bytes; a core that is opened with them is as every other, so an input does the same whenever it comes.
+//! A key process for targets: a real engine without a process. Its domain, its keys and one ciphertext are made once, from
+//! counted bytes; an engine that is opened with them is as every other, so an input does the same whenever it comes.
 
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(crate) const PLAINTEXT: &[u8] = b"attack at dawn";
 /// 2026-11-22T12:00:00Z
 pub(crate) const NOW: UnixMillis = UnixMillis(1_795_348_800_000);
 
-/// Where cores begin to count that did not make the domain: what they draw is none of its keys.
+/// Where engines begin to count that did not make the domain: what they draw is none of its keys.
 const AFTER: u64 = 1 << 32;
 /// The root of a store without rows.
 const EMPTY_ROOT: [u8; 32] = [0; 32];
@@ -90,7 +90,7 @@ pub(crate) struct Known {
 
 pub(crate) static KNOWN: LazyLock<Known> = LazyLock::new(make);
 
-/// A core without a domain.
+/// An engine without a domain.
 pub(crate) fn empty() -> KeyEngine {
     engine(Counting::from(AFTER))
 }
@@ -107,14 +107,14 @@ fn engine(random: Counting) -> KeyEngine {
     })
 }
 
-/// A core with this seal, unless it is none.
+/// An engine with this seal, unless it is none.
 pub(crate) fn sealed(seal: &[u8]) -> Result<KeyEngine, Code> {
     let engine = empty();
     call(&engine, &LoadSeal { seal })?;
     Ok(engine)
 }
 
-/// A core with the domain, open.
+/// An engine with the domain, open.
 pub(crate) fn open() -> KeyEngine {
     let engine = sealed(&KNOWN.seal).expect("our own seal");
     assert!(unseal(&engine), "our own key file");
@@ -129,7 +129,7 @@ pub(crate) fn open() -> KeyEngine {
     engine
 }
 
-/// Whether the key file opens the core's seal.
+/// Whether the key file opens the engine's seal.
 pub(crate) fn unseal(engine: &KeyEngine) -> bool {
     let secret = boxed(engine);
     call(engine, &Unseal { secret: &secret })
@@ -167,7 +167,7 @@ pub(crate) fn check_no_secret(request: &[u8], reply: &[u8]) {
     }
 }
 
-/// The keys of an open core are those of the domain.
+/// The keys of an open engine are those of the domain.
 pub(crate) fn has_the_domain(engine: &KeyEngine) -> bool {
     let keys = engine.danger_reveal_domain();
     keys.is_ok_and(|keys| KNOWN.secrets[0].matches(keys.root.expose()))

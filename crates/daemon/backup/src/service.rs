@@ -237,7 +237,7 @@ impl Backups {
     /// Also notes it in the data folder. If that fails, the next start finds the same difference.
     pub(crate) fn set_provenance(&self, provenance: Provenance) {
         *locked(&self.provenance) = provenance;
-        if let Some(core) = self.last_kms() {
+        if let Some(core) = self.last_core() {
             core.records.set_moved(provenance >= Provenance::Moved);
         }
         if let Some(machine) = &self.site.machine
@@ -258,7 +258,7 @@ impl Backups {
         self.site.host.upgrade()?.records()
     }
 
-    pub(crate) fn last_kms(&self) -> Option<Arc<Core>> {
+    pub(crate) fn last_core(&self) -> Option<Arc<Core>> {
         self.site.host.upgrade()?.last_records()
     }
 

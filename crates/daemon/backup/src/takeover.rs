@@ -484,7 +484,7 @@ impl Backups {
             ?cause,
             "the journal has files that the store lacks; the server goes on hold"
         );
-        self.last_kms()
+        self.last_core()
             .ok_or(Fault::Overtaken)?
             .begin_hold(cause, put_hold)
             .await?;
@@ -503,7 +503,7 @@ impl Backups {
 
     /// Lets a server with a serving standby be ready.
     pub(crate) fn rule_out_promotion(&self) {
-        if let Some(core) = self.last_kms() {
+        if let Some(core) = self.last_core() {
             core.records.rule_out_promotion();
         }
     }

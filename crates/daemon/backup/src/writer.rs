@@ -175,7 +175,7 @@ impl Writer {
 
     /// Returns the term in which the server writes the journal, and forgets any other.
     fn update_tenure(&mut self) -> Option<Tenure> {
-        let tenure = self.backups.last_kms().and_then(|core| {
+        let tenure = self.backups.last_core().and_then(|core| {
             let is_held = core.records.journals_hold();
             let term = core.records.leading_term()?;
             (is_held || core.records.writes_journal())
@@ -205,7 +205,7 @@ impl Writer {
     async fn rest(&mut self) {
         let is_held = self
             .backups
-            .last_kms()
+            .last_core()
             .is_some_and(|core| !core.may(Activity::RunSchedules));
         self.refuse_backups(is_held);
         self.withdraw_reports();
@@ -437,7 +437,7 @@ impl Writer {
             has_other_history,
         }));
         // A branch has not seen the end of the journal that a standby follows.
-        if let Some(core) = self.backups.last_kms()
+        if let Some(core) = self.backups.last_core()
             && matches!(core.records.lacks_journal_end(), Ok(false))
         {
             core.records.rule_out_promotion();

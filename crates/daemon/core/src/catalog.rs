@@ -180,7 +180,7 @@ impl Job {
         }
     }
 
-    /// Lets the job run on hold too. It must then check `kms.may(…)` before any step that
+    /// Lets the job run on hold too. It must then check `core.may(…)` before any step that
     /// destroys something or changes another system.
     pub const fn even_on_hold(mut self) -> Self {
         self.activity = None;

@@ -117,7 +117,7 @@ struct Pending {
 type Outcome<T> = Result<T, Code>;
 
 impl KeyEngine {
-    /// Creates a core without a domain.
+    /// Creates an engine without a domain.
     pub fn new(setup: Setup) -> Self {
         Self {
             checkpoints: Checkpoints::new(&*setup.random),

@@ -1,4 +1,4 @@
-//! The threads that serve the core.
+//! The threads that serve the engine.
 //!
 //! A lane is a thread that receives a message, runs its frames, and sends the replies on the same
 //! socket. It delegates commands that would block it. Private-key operations that take milliseconds
@@ -93,7 +93,7 @@ const WAITING_BODY_BYTES_MAX: usize = CONTEXT_LENGTH_MAX + (8 << 10);
 /// reply.
 const REPLIES_SENT_AT: usize = MESSAGE_LENGTH_MAX / 2;
 
-/// A core behind its sockets.
+/// An engine behind its sockets.
 pub struct Server<'s, C = KeyEngine> {
     engine: C,
     sockets: Vec<BorrowedFd<'s>>,

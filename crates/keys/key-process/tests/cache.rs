@@ -41,7 +41,7 @@ fn call<'a, C: Command<'a>>(engine: &KeyEngine, command: &C) -> C::Reply {
     decode(reply.body).unwrap()
 }
 
-fn open_core() -> KeyEngine {
+fn open_engine() -> KeyEngine {
     let engine = KeyEngine::new(Setup {
         random: Arc::new(SystemRandom),
         clock: Arc::new(SystemClock),
@@ -124,7 +124,7 @@ fn keys_of_every_kind_fit_the_arena_and_use_it() {
     let arena = Arena::create(ARENA_BYTES, &Source::Anonymous).unwrap();
     HEAP.enter_arena(arena).unwrap();
     arena::shelter_crypto_library().unwrap();
-    let engine = open_core();
+    let engine = open_engine();
     for (spec, usage, opened) in [
         (Spec::Symmetric, Usage::EncryptDecrypt, 4_000),
         (Spec::Hmac512, Usage::GenerateVerifyMac, 2_300),

@@ -13,7 +13,7 @@ use super::{AdminRequest, Answer};
 use strongroom_server::accounts::{self, Drafted};
 use strongroom_server::server::{Server, StartError};
 
-/// A [`AdminRequest`] as JSON, and its operator, whom version 0.7.0 omits and ignores. The reply is an [`Answer`] as JSON.
+/// An [`AdminRequest`] as JSON, and its operator, whom version 0.7.0 omits and ignores. The reply is an [`Answer`] as JSON.
 #[derive(Encode, Decode)]
 struct Ask(#[n(0)] String, #[n(1)] Option<Operator>);
 

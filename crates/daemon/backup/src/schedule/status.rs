@@ -177,7 +177,7 @@ impl Backups {
     /// Returns the name of the last backup, if this server stored it in its present target. Another node
     /// may have a folder of its own.
     pub(crate) fn last_backup_here(&self) -> Option<String> {
-        let (target, core) = (&self.schedule.as_ref()?.target, self.last_kms()?);
+        let (target, core) = (&self.schedule.as_ref()?.target, self.last_core()?);
         let last = BackupRecord::read_own(&core).ok()??.record;
         (last.target == target.to_string() && last.node.as_deref() == super::node_name(&core))
             .then_some(last.name)

@@ -42,7 +42,7 @@ impl Backups {
         // Its own condition then has the remedy.
         if (self.takes_place_of_original(&store)
             && Box::pin(self.give_place_back(&evidence)).await.ok()?)
-            || self.last_kms()?.records.is(Restriction::Superseded)
+            || self.last_core()?.records.is(Restriction::Superseded)
         {
             return None;
         }
@@ -82,7 +82,7 @@ impl Backups {
         }
         let end = evidence.own.end.as_ref();
         if let Some(end) = end.or(store.promotion(&evidence.others)) {
-            record_end(&*self.last_kms().ok_or(Fault::Overtaken)?, end).await?;
+            record_end(&*self.last_core().ok_or(Fault::Overtaken)?, end).await?;
             return Ok(true);
         }
         if find_ahead(&store, evidence).is_none() {
@@ -108,7 +108,7 @@ impl Backups {
     fn update_readiness(&self, store: &Subject, evidence: &Evidence) {
         let own = &evidence.own;
         // An empty mount point says nothing about a promotion.
-        let Some(core) = self.last_kms().filter(|_| own.tip.is_some()) else {
+        let Some(core) = self.last_core().filter(|_| own.tip.is_some()) else {
             return;
         };
         if own.end.is_none() && store.promotion(&evidence.others).is_none() {

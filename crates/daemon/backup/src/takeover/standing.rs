@@ -289,7 +289,7 @@ impl Backups {
 
     /// Keeps that in the store, so that a copy remains one in a target without the record.
     async fn set_copy_of(&self, original: Option<[u8; 8]>) -> Result<(), Fault> {
-        let core = self.last_kms().ok_or(Fault::Overtaken)?;
+        let core = self.last_core().ok_or(Fault::Overtaken)?;
         let changes = Changes::default().using_reserve();
         Ok(core
             .records

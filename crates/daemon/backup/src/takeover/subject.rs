@@ -69,7 +69,7 @@ impl Backups {
 
     pub(crate) async fn describe_open_store(&self) -> Result<Subject, Fault> {
         let core = self
-            .last_kms()
+            .last_core()
             .ok_or_else(|| Fault::local("the server is sealed"))?;
         let owns_span = core.records.owns_span();
         let lineage = core.records.lineage().await?;

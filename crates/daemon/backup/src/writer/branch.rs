@@ -133,7 +133,7 @@ impl Backups {
                 });
             }
         };
-        let core = self.last_kms().ok_or(Fault::Overtaken)?;
+        let core = self.last_core().ok_or(Fault::Overtaken)?;
         core.records
             .commit_with_journal_record(Changes::default().using_reserve(), begin)
             .await?;

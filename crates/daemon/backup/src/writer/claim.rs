@@ -62,7 +62,7 @@ impl Backups {
     /// Returns the records, if the server still leads in `term`. Never hold them while using the target.
     pub(super) fn records_in(&self, term: u64) -> Result<Arc<Core>, Fault> {
         let core = self
-            .last_kms()
+            .last_core()
             .filter(|core| core.records.leading_term() == Some(term));
         core.ok_or(Fault::Overtaken)
     }

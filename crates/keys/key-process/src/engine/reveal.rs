@@ -1,5 +1,5 @@
-//! The keys of an open core, for the tests that search memory and disks for them. Compiled only in
-//! debug builds, and never reachable through a command: a test reveals what its own core opened.
+//! The keys of an open engine, for the tests that search memory and disks for them. Compiled only in
+//! debug builds, and never reachable through a command: a test reveals what its own engine opened.
 
 use strongroom_base::Secret;
 use strongroom_key_protocol::Code;

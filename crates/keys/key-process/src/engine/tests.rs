@@ -74,12 +74,12 @@ fn setup(self_tests_passed: Option<u32>) -> Setup {
     }
 }
 
-fn core_with(self_tests_passed: Option<u32>) -> KeyEngine {
+fn engine_with(self_tests_passed: Option<u32>) -> KeyEngine {
     KeyEngine::new(setup(self_tests_passed))
 }
 
 fn engine() -> KeyEngine {
-    core_with(Some(1))
+    engine_with(Some(1))
 }
 
 fn call<'a, C: Command<'a>>(engine: &KeyEngine, command: &C) -> Result<C::Reply, Code> {
@@ -159,7 +159,7 @@ fn initialize(
     )
 }
 
-fn open_core() -> (KeyEngine, Vec<u8>) {
+fn open_engine() -> (KeyEngine, Vec<u8>) {
     let engine = engine();
     let (seal, _) = initialize(&engine, SealKind::KeyFile, &[9; 32]);
     (engine, seal)
@@ -181,7 +181,7 @@ fn reopened(seal: &[u8]) -> KeyEngine {
     engine
 }
 
-/// A core whose store was not compared with its anchor.
+/// An engine whose store was not compared with its anchor.
 fn unsealed(seal: &[u8]) -> KeyEngine {
     let engine = engine();
     call(&engine, &LoadSeal { seal }).unwrap();
@@ -199,7 +199,7 @@ fn nothing() -> Found<'static> {
     }
 }
 
-/// Has the core believe that its store, which no test of it looks at, fits.
+/// Has the engine believe that its store, which no test of it looks at, fits.
 fn compare(engine: &KeyEngine) {
     let accepted = AcceptAnchor {
         found: nothing(),
@@ -299,7 +299,7 @@ fn nothing_but_status_works_without_a_domain() {
 
 #[test]
 fn a_failed_self_test_stops_everything_but_status() {
-    let engine = core_with(None);
+    let engine = engine_with(None);
     assert!(matches!(
         call(&engine, &GetStatus {}).unwrap().phase,
         Phase::Failed
@@ -312,7 +312,7 @@ fn a_failed_self_test_stops_everything_but_status() {
 
 #[test]
 fn other_sessions_are_refused() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     assert_eq!(
         call_as(
             &engine,
@@ -396,7 +396,7 @@ fn a_domain_takes_effect_only_when_confirmed() {
 
 #[test]
 fn keys_outlive_the_process() {
-    let (engine, seal) = open_core();
+    let (engine, seal) = open_engine();
     let key = new_key(&engine);
     let ciphertext = encrypt(&engine, &key.token, b"context", b"hello");
     let store_keys = call(&engine, &GetStoreKeys {}).unwrap();
@@ -415,7 +415,7 @@ fn keys_outlive_the_process() {
 
 #[test]
 fn wrong_secrets_leave_the_domain_sealed() {
-    let (_, seal) = open_core();
+    let (_, seal) = open_engine();
     let engine = engine();
     call(&engine, &LoadSeal { seal: &seal }).unwrap();
     assert_eq!(
@@ -483,7 +483,7 @@ fn shares_unseal_and_a_bad_one_is_named() {
 
 #[test]
 fn every_flipped_byte_of_the_seal_keeps_it_shut() {
-    let (_, seal) = open_core();
+    let (_, seal) = open_engine();
     for at in 0..seal.len() {
         let mut flipped = seal.clone();
         flipped[at] ^= 1;
@@ -496,7 +496,7 @@ fn every_flipped_byte_of_the_seal_keeps_it_shut() {
 
 #[test]
 fn every_flipped_byte_of_a_token_is_refused_even_when_the_key_is_cached() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let key = new_key(&engine);
     encrypt(&engine, &key.token, b"", b"warm");
     for at in 0..key.token.len() {
@@ -517,7 +517,7 @@ fn every_flipped_byte_of_a_token_is_refused_even_when_the_key_is_cached() {
 
 #[test]
 fn every_altered_ciphertext_or_context_is_one_refusal() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let key = new_key(&engine);
     let ciphertext = encrypt(&engine, &key.token, b"context", b"hello");
     assert_eq!(ciphertext.len(), 5 + 114);
@@ -552,7 +552,7 @@ fn every_altered_ciphertext_or_context_is_one_refusal() {
 
 #[test]
 fn the_state_in_the_token_decides() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let key = new_key(&engine);
     let disabled = call(
         &engine,
@@ -601,7 +601,7 @@ fn the_state_in_the_token_decides() {
 
 #[test]
 fn data_keys_decrypt_and_one_form_shows_no_plaintext() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = new_key(&engine).token;
     let both = call(
         &engine,
@@ -652,7 +652,7 @@ fn data_keys_decrypt_and_one_form_shows_no_plaintext() {
 
 #[test]
 fn re_encryption_moves_between_keys() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let (one, two) = (new_key(&engine).token, new_key(&engine).token);
     let ciphertext = encrypt(&engine, &one, b"a", b"hello");
     let moved = call(
@@ -677,7 +677,7 @@ fn re_encryption_moves_between_keys() {
 
 #[test]
 fn rotation_keeps_old_tokens_until_their_epoch_is_retired() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let old = new_key(&engine).token;
     let ciphertext = encrypt(&engine, &old, b"", b"x");
     let change = call(&engine, &RotateDomain {}).unwrap();
@@ -728,7 +728,7 @@ fn rotation_keeps_old_tokens_until_their_epoch_is_retired() {
 
 #[test]
 fn only_a_later_genuine_seal_is_adopted() {
-    let (leader, first) = open_core();
+    let (leader, first) = open_engine();
     let follower = reopened(&first);
     let adopt = |seal: &[u8]| call(&follower, &AdoptSeal { seal });
     let epoch = || call(&follower, &GetStatus {}).unwrap().epoch;
@@ -748,7 +748,7 @@ fn only_a_later_genuine_seal_is_adopted() {
 
 #[test]
 fn an_abandoned_change_has_no_effect() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let change = call(&engine, &RotateDomain {}).unwrap();
     call(
         &engine,
@@ -772,7 +772,7 @@ fn an_abandoned_change_has_no_effect() {
 
 #[test]
 fn signing_keys_follow_the_chain_of_four_labels() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let made = call(
         &engine,
         &GenerateSecret {
@@ -806,7 +806,7 @@ fn signing_keys_follow_the_chain_of_four_labels() {
 
 #[test]
 fn links_are_verified_and_never_signed() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let made = GenerateSecret {
         attributes: attributes(Spec::SigningSecret, Usage::DeriveSigningKey),
     };
@@ -829,7 +829,7 @@ fn links_are_verified_and_never_signed() {
 
 #[test]
 fn material_ids_depend_on_identity_and_not_on_placement() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let material = [1; 32];
     let id = |identity| super::material::material_id(Spec::Symmetric, &material, identity);
     assert_ne!(id(b"a"), id(b"b"));
@@ -838,7 +838,7 @@ fn material_ids_depend_on_identity_and_not_on_placement() {
 
 #[test]
 fn hostile_bodies_never_panic() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let body = encode(&Encrypt {
         token: &new_key(&engine).token,
         scheme: EncryptionScheme::Symmetric,

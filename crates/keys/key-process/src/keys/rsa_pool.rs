@@ -13,7 +13,7 @@ const SPARES: [(RsaKeySize, usize); 3] = [
     (RsaKeySize::Rsa4096, 1),
 ];
 
-/// The spares of a core.
+/// The spares of an engine.
 pub struct RsaPool([Shelf; SPARES.len()]);
 
 struct Shelf {

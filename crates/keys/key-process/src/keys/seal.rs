@@ -37,7 +37,7 @@ pub trait WorkingMemory: Send {
     fn give_back(&mut self);
 }
 
-/// A [`WorkingMemory`] that lends nothing, for a core that is never unsealed by a passphrase.
+/// A [`WorkingMemory`] that lends nothing, for an engine that is never unsealed by a passphrase.
 pub struct NoMemory;
 
 impl WorkingMemory for NoMemory {

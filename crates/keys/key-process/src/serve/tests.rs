@@ -1,4 +1,4 @@
-//! Who waits for whom: shown by what is answered while nobody runs the pool or the slow worker. The core has no domain, so
+//! Who waits for whom: shown by what is answered while nobody runs the pool or the slow worker. The engine has no domain, so
 //! whoever carries out a command on a token refuses it at once.
 
 use std::os::fd::{AsFd, OwnedFd};

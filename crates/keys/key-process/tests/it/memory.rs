@@ -143,12 +143,12 @@ fn read_core(pid: u32, options: &[&str]) -> Option<Vec<u8>> {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
-    let engine = fs::read(folder.join(format!("core.{pid}")));
+    let core = fs::read(folder.join(format!("core.{pid}")));
     fs::remove_dir_all(&folder).unwrap();
     match run {
         Ok(status) => {
             assert!(status.success());
-            Some(engine.unwrap())
+            Some(core.unwrap())
         }
         Err(_) => {
             skip("gcore is not installed, so no core was searched");
@@ -188,14 +188,14 @@ fn a_core_of_everything_shows_only_registers_that_were_not_wiped() {
         return;
     }
     let prisoner = hold("secretmem");
-    if let Some(engine) = read_core(prisoner.pid(), &["-a"]) {
-        assert_eq!(in_core(&engine), ["registers", "ordinary memory"]);
+    if let Some(core) = read_core(prisoner.pid(), &["-a"]) {
+        assert_eq!(in_core(&core), ["registers", "ordinary memory"]);
     }
 }
 
 /// A core keeps the halves of a 32-byte register apart, so registers are searched for by halves.
-fn in_core(engine: &[u8]) -> Vec<&'static str> {
-    found_by_prefix(engine, 16)
+fn in_core(core: &[u8]) -> Vec<&'static str> {
+    found_by_prefix(core, 16)
 }
 
 /// What is promised without memfd_secret is less, and the report says so: root reads the memory, also
@@ -208,7 +208,7 @@ fn locked_memory_is_absent_from_cores_only() {
     let prisoner = hold("anonymous");
     let everywhere = PLACES.map(|(place, _)| place);
     assert_eq!(found(&read_proc_mem(prisoner.pid())), everywhere);
-    if let Some(engine) = read_core(prisoner.pid(), &[]) {
-        assert_eq!(in_core(&engine), ["registers", "ordinary memory"]);
+    if let Some(core) = read_core(prisoner.pid(), &[]) {
+        assert_eq!(in_core(&core), ["registers", "ordinary memory"]);
     }
 }

@@ -98,14 +98,14 @@ async fn a_resource_policy_speaks_of_the_caller() {
     );
     let account = direct.replace(DAVE, "arn:aws:iam::000000000000:root");
     let caller = ("CallerArn", DAVE);
-    let (core, s3) = (KEY, "arn:aws:s3:::logs");
+    let (kms, s3) = (KEY, "arn:aws:s3:::logs");
     let other = ("ResourceOwner", "arn:aws:iam::111122223333:root");
     for (policy, resource, owner, expected) in [
-        (NOTHING, core, None, "implicitDeny"),
-        (&*direct, core, None, "allowed"),
-        (&account, core, None, "implicitDeny"),
+        (NOTHING, kms, None, "implicitDeny"),
+        (&*direct, kms, None, "allowed"),
+        (&account, kms, None, "implicitDeny"),
         (&account, s3, None, "allowed"),
-        (&direct, core, Some(other), "implicitDeny"),
+        (&direct, kms, Some(other), "implicitDeny"),
         (&direct, s3, Some(other), "allowed"),
     ] {
         let mut more = vec![caller, ("ResourceArns.member.1", resource)];
@@ -113,7 +113,7 @@ async fn a_resource_policy_speaks_of_the_caller() {
             more.push(("ResourcePolicy", policy));
         }
         more.extend(owner);
-        let action = if resource == core {
+        let action = if resource == kms {
             "kms:Decrypt"
         } else {
             "s3:GetObject"

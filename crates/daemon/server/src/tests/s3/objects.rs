@@ -286,7 +286,7 @@ async fn copies_and_deletions_are_decided_for_each_object() {
 async fn encryption_follows_the_headers_and_the_bucket_default() {
     let bench = Bench::new().await;
     bench.create_bucket("orders").await;
-    let (core, customer) = (
+    let (kms, customer) = (
         "x-amz-server-side-encryption",
         "x-amz-server-side-encryption-customer-algorithm",
     );
@@ -305,7 +305,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
         key,
         is_bucket_key: false,
         ..
-    })) = admit(put(&[(core, "aws:kms")])).await
+    })) = admit(put(&[(kms, "aws:kms")])).await
     else {
         panic!("expected SSE-KMS");
     };
@@ -317,7 +317,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
         key,
         is_bucket_key: true,
         ..
-    })) = admit(put(&[(core, "aws:kms"), context, bucket_key])).await
+    })) = admit(put(&[(kms, "aws:kms"), context, bucket_key])).await
     else {
         panic!("expected a bucket key");
     };
@@ -330,14 +330,14 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
             Code::InvalidEncryptionAlgorithmError,
         ),
         (
-            &[(customer, "AES256"), (core, "AES256")],
+            &[(customer, "AES256"), (kms, "AES256")],
             Code::InvalidArgument,
         ),
-        (&[(core, "aws:kms:dsse")], Code::NotImplemented),
-        (&[(core, "DES")], Code::InvalidArgument),
+        (&[(kms, "aws:kms:dsse")], Code::NotImplemented),
+        (&[(kms, "DES")], Code::InvalidArgument),
         (
             &[
-                (core, "aws:kms"),
+                (kms, "aws:kms"),
                 ("x-amz-server-side-encryption-context", "e30"),
             ],
             Code::InvalidArgument,
@@ -350,7 +350,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
         let refused = admit(put(headers)).await.unwrap_err();
         assert_eq!(refused.code, code, "{headers:?}");
     }
-    let mut clear = put(&[(core, "aws:kms")]);
+    let mut clear = put(&[(kms, "aws:kms")]);
     clear.is_secure = false;
     let refused = admit(clear).await.unwrap_err();
     assert!(
@@ -361,7 +361,7 @@ async fn encryption_follows_the_headers_and_the_bucket_default() {
     // An anonymous writer cannot use a KMS key.
     let open = json!([to("*", allow("s3:PutObject", OBJECTS))]);
     bench.open_bucket("orders", &open).await;
-    let unsigned = put(&[(core, "aws:kms")]);
+    let unsigned = put(&[(kms, "aws:kms")]);
     let refused = bench.admit_sent(unsigned).await.unwrap_err();
     assert_eq!(
         refused.message,

@@ -108,9 +108,9 @@ async fn a_sigv2_url_covers_only_the_signed_request_and_no_kms_key() {
     unknown.target = unknown.target.replace(&writer.access_key_id, "AKIANOBODY");
     let refused = bench.admit_sent(unknown).await.unwrap_err();
     assert_eq!(refused.code, Code::InvalidAccessKeyId);
-    let core = [("x-amz-server-side-encryption", "aws:kms")];
+    let kms = [("x-amz-server-side-encryption", "aws:kms")];
     let refused = bench
-        .admit_sent(presigned_v2(&writer, "PUT", "/orders/a", &core))
+        .admit_sent(presigned_v2(&writer, "PUT", "/orders/a", &kms))
         .await
         .unwrap_err();
     assert_eq!(refused.code, Code::InvalidArgument);

@@ -191,7 +191,7 @@ fn history_of_another() -> (Vec<u8>, Vec<Vec<u8>>) {
 
 #[test]
 fn nothing_is_answered_before_the_comparison() {
-    let (_, seal) = open_core();
+    let (_, seal) = open_engine();
     let engine = unsealed(&seal);
     call(&engine, &GetStoreKeys {}).unwrap();
     let spec = attributes(Spec::Symmetric, Usage::EncryptDecrypt);

@@ -26,7 +26,7 @@ fn ask(
 
 #[test]
 fn a_checkpoint_is_signed_with_the_boot_and_the_clock_of_the_key_process() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let reply = ask(&engine, &token, WRITER, 5).unwrap();
     assert_eq!(reply.time, 1_795_348_800_000);
@@ -47,7 +47,7 @@ fn a_checkpoint_is_signed_with_the_boot_and_the_clock_of_the_key_process() {
 
 #[test]
 fn no_checkpoint_of_a_life_goes_back() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let other = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let refused = Some(Code::CheckpointRefused);
@@ -73,7 +73,7 @@ fn no_checkpoint_of_a_life_goes_back() {
 
 #[test]
 fn what_is_refused_does_not_count() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let other = generate(&engine, Spec::Ed25519, Usage::SignVerify);
     assert_eq!(
@@ -85,7 +85,7 @@ fn what_is_refused_does_not_count() {
 
 #[test]
 fn further_logs_are_refused_instead_of_displacing_one() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let signed = (0..20).filter(|id| ask(&engine, &token, [*id; 16], 5).is_ok());
     assert_eq!(signed.count(), crate::engine::checkpoints::LOGS_MAX);
@@ -96,7 +96,7 @@ fn further_logs_are_refused_instead_of_displacing_one() {
 
 #[test]
 fn a_change_of_the_ring_does_not_let_checkpoints_go_back() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     ask(&engine, &token, WRITER, 5).unwrap();
     let version = call(&engine, &RotateDomain {}).unwrap().version;
@@ -123,7 +123,7 @@ fn each_life_draws_its_boot() {
 
 #[test]
 fn a_digest_is_signed_as_cloudtrail_signs_it() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Rsa2048, Usage::SignAudit);
     let token = token.as_slice();
     let sign = |message| call(&engine, &SignDigest { token, message });
@@ -138,7 +138,7 @@ fn a_digest_is_signed_as_cloudtrail_signs_it() {
 
 #[test]
 fn a_key_that_signs_the_log_is_never_imported() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for spec in [Spec::Ed25519, Spec::Rsa2048] {
         let command = ImportKey {
             wrapping: b"w",

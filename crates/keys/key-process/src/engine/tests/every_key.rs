@@ -66,7 +66,7 @@ pub(super) fn public(engine: &KeyEngine, token: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_key_of_each_spec_has_the_usages_of_its_spec() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for spec in Spec::ALL {
         for usage in Usage::ALL {
             let expected = USAGES
@@ -130,7 +130,7 @@ fn check_signatures(
 
 #[test]
 fn every_signature_scheme_signs_and_verifies() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let check = |spec, scheme, known| check_signatures(&engine, spec, scheme, Some(known));
     for (scheme, padding, hash) in [
         (
@@ -197,7 +197,7 @@ fn every_signature_scheme_signs_and_verifies() {
 
 #[test]
 fn a_digest_is_signed_as_its_message_is() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let digest = sha256(&[MESSAGE]);
     for (spec, scheme) in [
         (Spec::Rsa2048, SignatureScheme::RsaPkcs1Sha256),
@@ -232,7 +232,7 @@ fn a_digest_is_signed_as_its_message_is() {
 #[test]
 fn inputs_of_other_kinds_and_lengths_are_refused() {
     use SignatureInput::{Digest, ExternalMu, Message};
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let (mu, short) = ([1; 64], [1; 31]);
     for (spec, scheme, input, message, expected) in [
         (
@@ -347,7 +347,7 @@ fn inputs_of_other_kinds_and_lengths_are_refused() {
 
 #[test]
 fn plaintexts_move_between_all_schemes() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let keys = [
         (Spec::Symmetric, EncryptionScheme::Symmetric),
         (Spec::Rsa2048, EncryptionScheme::OaepSha1),
@@ -391,7 +391,7 @@ fn plaintexts_move_between_all_schemes() {
 
 #[test]
 fn others_encrypt_to_public_keys() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let rsa = generate(&engine, Spec::Rsa2048, Usage::EncryptDecrypt);
     let sm2 = generate(&engine, Spec::Sm2, Usage::EncryptDecrypt);
     let spki = public(&engine, &rsa);
@@ -424,7 +424,7 @@ fn others_encrypt_to_public_keys() {
 
 #[test]
 fn asymmetric_encryption_has_a_longest_plaintext_and_no_context() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for (spec, scheme, most) in [
         (Spec::Rsa2048, EncryptionScheme::OaepSha1, 214),
         (Spec::Rsa2048, EncryptionScheme::OaepSha256, 190),
@@ -454,7 +454,7 @@ fn asymmetric_encryption_has_a_longest_plaintext_and_no_context() {
 
 #[test]
 fn codes_of_every_hash_are_whole_and_verified() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for (spec, length) in [
         (Spec::Hmac224, 28),
         (Spec::Hmac256, 32),
@@ -489,7 +489,7 @@ fn codes_of_every_hash_are_whole_and_verified() {
 
 #[test]
 fn both_sides_agree_on_every_curve() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for (spec, length) in [
         (Spec::EccP256, 32),
         (Spec::EccP384, 48),
@@ -519,7 +519,7 @@ fn both_sides_agree_on_every_curve() {
 
 #[test]
 fn encapsulated_secrets_are_decapsulated() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for spec in [Spec::MlKem512, Spec::MlKem768, Spec::MlKem1024] {
         let token = generate(&engine, spec, Usage::EncapsulateDecapsulate);
         let made = call(&engine, &Encapsulate { token: &token }).unwrap();
@@ -580,7 +580,7 @@ fn belong_together(spec: Spec, private: &[u8], public: &[u8]) -> bool {
 
 #[test]
 fn data_key_pairs_are_pairs_and_sealed_under_the_key() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = new_key(&engine).token;
     for spec in Spec::ALL {
         if matches!(spec, Spec::Rsa3072 | Spec::Rsa4096) {
@@ -632,7 +632,7 @@ fn data_key_pairs_are_pairs_and_sealed_under_the_key() {
 
 #[test]
 fn keys_of_every_spec_stay_themselves_however_they_are_wrapped() {
-    let (engine, seal) = open_core();
+    let (engine, seal) = open_engine();
     let later = reopened(&seal);
     for (usage, specs) in USAGES {
         for spec in specs {
@@ -691,7 +691,7 @@ fn material_of(engine: &KeyEngine, token: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_replica_has_a_sound_placement_and_is_no_wrapping_key() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let token = new_key(&engine).token;
     let wrapping = super::import::new_wrapping_key(&engine, Spec::Sm2, WrappingScheme::Sm2).token;
     let long = [b'x'; 65];

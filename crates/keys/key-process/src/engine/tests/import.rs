@@ -95,7 +95,7 @@ fn hmac_keys_that_a_hash_would_take_for_one_have_identifiers_of_their_own() {
 
 #[test]
 fn an_hmac_key_has_no_mac_that_is_its_identifier() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let material = [9; 32];
     let (spec, usage) = (Spec::Hmac256, Usage::GenerateVerifyMac);
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, WrappingScheme::OaepSha256);
@@ -120,7 +120,7 @@ fn an_hmac_key_has_no_mac_that_is_its_identifier() {
 
 #[test]
 fn an_rsa_key_with_a_factor_that_is_no_prime_does_not_come_in() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, WrappingScheme::AesSha256);
     let false_key =
         include_bytes!("../../../../../libraries/crypto/src/signature/tests/rsa_small_factor.pk8");
@@ -195,7 +195,7 @@ fn is_secret(spec: Spec) -> bool {
 
 #[test]
 fn every_scheme_brings_in_every_spec_it_has_room_for() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let materials = materials();
     for scheme in WrappingScheme::ALL {
         let (spec, room) = match scheme {
@@ -225,7 +225,7 @@ fn every_scheme_brings_in_every_spec_it_has_room_for() {
 
 #[test]
 fn equal_keys_have_equal_identifiers_however_they_were_encoded() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, WrappingScheme::AesSha256);
     let der = EcKeyPair::generate(Curve::P256).to_pkcs8();
     // RFC 5915 §3: an ECPrivateKey without the public key, which may be left out.
@@ -250,7 +250,7 @@ fn equal_keys_have_equal_identifiers_however_they_were_encoded() {
 
 #[test]
 fn whatever_is_wrong_with_the_material_gives_one_answer() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let scheme = WrappingScheme::AesSha256;
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, scheme);
     let refused = |what: &str, wrapped: &[u8], spec, usage| {
@@ -309,7 +309,7 @@ fn whatever_is_wrong_with_the_material_gives_one_answer() {
 
 #[test]
 fn a_wrapping_key_serves_one_key_in_one_place_for_its_time() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let scheme = WrappingScheme::Sm2;
     let bound = wrapping_attributes(Spec::Sm2, scheme);
     let check = |bound: Attributes<'_>, attributes: Attributes<'_>, expected| {
@@ -351,7 +351,7 @@ fn a_wrapping_key_serves_one_key_in_one_place_for_its_time() {
 
 #[test]
 fn wrapping_keys_do_nothing_else_and_nothing_else_wraps() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, WrappingScheme::OaepSha256).token;
     let decrypt = Decrypt {
         token: &wrapping,
@@ -397,7 +397,7 @@ fn wrapping_keys_do_nothing_else_and_nothing_else_wraps() {
 
 #[test]
 fn wrapping_keys_have_specs_that_fit_their_scheme() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for spec in Spec::ALL {
         for scheme in WrappingScheme::ALL {
             let fits = match scheme {

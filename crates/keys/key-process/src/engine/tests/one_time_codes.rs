@@ -40,7 +40,7 @@ fn verify(
 
 #[test]
 fn a_code_counts_in_its_step_and_the_ones_beside_it() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let seed = new_seed(&engine);
     assert_eq!(seed.secret.expose().len(), CODE_SEED_LENGTH);
     for clock in -STEPS_AHEAD_MAX..=STEPS_AHEAD_MAX {
@@ -67,7 +67,7 @@ fn a_code_counts_in_its_step_and_the_ones_beside_it() {
 
 #[test]
 fn a_code_counts_once_and_none_before_it_does() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let seed = new_seed(&engine);
     for last in -3..=3 {
         for ahead in -1..=1 {
@@ -85,7 +85,7 @@ fn a_code_counts_once_and_none_before_it_does() {
 
 #[test]
 fn what_is_no_code_of_this_seed_is_refused() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let (seed, other) = (new_seed(&engine), new_seed(&engine));
     let code = shown(&seed, 0);
     assert!(!seed.secret.matches(other.secret.expose()));
@@ -107,7 +107,7 @@ fn what_is_no_code_of_this_seed_is_refused() {
 
 #[test]
 fn two_codes_in_a_row_tell_how_far_a_clock_is_ahead() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let seed = new_seed(&engine);
     let synchronize = |first: i64, second: i64, last: u64| {
         let command = SynchronizeCodes {
@@ -137,7 +137,7 @@ fn two_codes_in_a_row_tell_how_far_a_clock_is_ahead() {
 
 #[test]
 fn seeds_come_from_their_own_command_alone() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let seed = attributes(Spec::CodeSeed, Usage::VerifyCode);
     let key = GenerateKey {
         attributes: seed.clone(),
@@ -171,7 +171,7 @@ fn seeds_come_from_their_own_command_alone() {
 
 #[test]
 fn a_device_outlives_the_process_and_its_epoch() {
-    let (engine, seal) = open_core();
+    let (engine, seal) = open_engine();
     let seed = new_seed(&engine);
     let later = reopened(&seal);
     let again = call(&later, &Rewrap { token: &seed.token }).unwrap().token;

@@ -37,7 +37,7 @@ fn rsa_2048(usage: Usage) -> GenerateKey<'static> {
 
 #[test]
 fn spares_are_made_once_rsa_was_asked_for_and_answer_at_once() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     assert!(!engine.wants_spare(), "nobody asked");
     let command = rsa_2048(Usage::SignVerify);
     let (done, out) = in_lane(&engine, &command);
@@ -61,7 +61,7 @@ fn spares_are_made_once_rsa_was_asked_for_and_answer_at_once() {
 
 #[test]
 fn a_refused_command_leaves_its_spare() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let _takes_long = in_lane(&engine, &rsa_2048(Usage::SignVerify));
     fill(&engine);
     let (done, out) = in_lane(&engine, &rsa_2048(Usage::KeyAgreement));
@@ -73,7 +73,7 @@ fn a_refused_command_leaves_its_spare() {
 
 #[test]
 fn a_key_that_signs_the_audit_log_is_no_reason_to_keep_spares() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let command = rsa_2048(Usage::SignAudit);
     assert_eq!(in_lane(&engine, &command).0, InLane::TakesLong);
     assert!(call(&engine, &command).is_ok() && !engine.wants_spare());

@@ -26,7 +26,7 @@ fn check_envelope(envelope: &[u8], holder: &RsaDecryptingKey, plaintext_bytes: u
 
 #[test]
 fn every_command_that_shows_a_plaintext_shows_it_to_its_recipient_only() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let holder = RsaDecryptingKey::generate(RsaKeySize::Rsa2048);
     let spki = holder.public_spki();
     let recipient = spki.as_slice();
@@ -87,7 +87,7 @@ fn every_command_that_shows_a_plaintext_shows_it_to_its_recipient_only() {
 
 #[test]
 fn a_recipient_that_is_no_rsa_key_is_refused() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let ec = EcKeyPair::generate(Curve::P256).public_spki();
     let mut cut = RsaDecryptingKey::generate(RsaKeySize::Rsa2048).public_spki();
     cut.pop();

@@ -378,7 +378,7 @@ fn alike(one: Spec, other: Spec) -> bool {
 
 #[test]
 fn every_command_refuses_keys_of_another_usage_or_spec() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let keys = keys(&engine);
     for (name, usage, spec, run) in USES {
         for (key_spec, key_usage, token) in &keys {
@@ -396,7 +396,7 @@ fn every_command_refuses_keys_of_another_usage_or_spec() {
 
 #[test]
 fn every_command_refuses_keys_that_are_not_enabled() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let keys = keys(&engine);
     for state in [State::Disabled, State::PendingDeletion] {
         for (name, usage, spec, run) in USES {
@@ -412,7 +412,7 @@ fn every_command_refuses_keys_that_are_not_enabled() {
 
 #[test]
 fn every_command_refuses_what_is_no_token() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     for (name, _, _, run) in USES {
         assert_eq!(
             run(&engine, b"no token"),
@@ -424,7 +424,7 @@ fn every_command_refuses_what_is_no_token() {
 
 #[test]
 fn generated_keys_say_that_they_were_generated() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let imported = |spec, usage| Attributes {
         origin: Origin::Imported,
         ..attributes(spec, usage)

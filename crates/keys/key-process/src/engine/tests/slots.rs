@@ -11,7 +11,7 @@ use strongroom_key_protocol::status::SealKind;
 use strongroom_key_protocol::wire::List;
 
 use super::{
-    boxed, call, compare, decrypt, encrypt, engine, initialize, new_key, open_core, unseal,
+    boxed, call, compare, decrypt, encrypt, engine, initialize, new_key, open_engine, unseal,
 };
 use crate::engine::KeyEngine;
 use crate::proof::{Secrets, Subject};
@@ -31,10 +31,10 @@ struct Server {
 
 impl Server {
     fn new() -> Self {
-        Self::with_core(engine())
+        Self::with_engine(engine())
     }
 
-    fn with_core(engine: KeyEngine) -> Self {
+    fn with_engine(engine: KeyEngine) -> Self {
         let (seal, shares) = initialize(&engine, SealKind::Shares, b"");
         let initial = shares.iter().map(|it| it.expose().clone()).collect();
         Self {
@@ -382,7 +382,7 @@ fn invalid_slots_are_refused() {
 
 #[test]
 fn a_development_seal_proves_but_does_not_change() {
-    let (engine, _) = open_core();
+    let (engine, _) = open_engine();
     let key_file = [vec![9; 32]];
     let proof = prove(&engine, Subject::Recovery(b"a"), &key_file, b"");
     let request = b"a";
