@@ -296,7 +296,7 @@ async fn send_heartbeats(
         }
         was_reachable = connected.is_ok();
         if was_reachable {
-            // A server of an earlier release refuses the message.
+            // A server of version 0.7.0 refuses the message.
             let _ = client.call(&location).await;
         }
         let files = notices.noted().files;

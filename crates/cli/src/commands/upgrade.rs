@@ -104,7 +104,7 @@ fn finalize(server: &Server, is_confirmed: bool) -> Result<UpgradeStatus, BoxErr
     let before = read(server)?;
     match before.state {
         UpgradeState::Finalized => return Ok(before),
-        // The leader checks this too, but an older leader could not name the nodes.
+        // The leader checks this too, but only after the operator has confirmed.
         UpgradeState::Waiting => {
             let obstacles = printable(&before.next_step.unwrap_or_default());
             return Err(format!("nothing was changed: {obstacles}").into());

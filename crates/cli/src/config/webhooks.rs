@@ -128,7 +128,7 @@ impl Webhook {
         match *conditions || !events.is_empty() {
             true if automation.is_empty() => format!("{topic} {scope:?} {conditions} {events:?}"),
             true => format!("{topic} {scope:?} {conditions} {events:?} {automation:?}"),
-            // As in earlier versions.
+            // As in version 0.7.0, whose nodes would otherwise seem to differ.
             false => topic.clone(),
         }
     }

@@ -379,7 +379,7 @@ impl Hsm {
         Ok(None)
     }
 
-    /// Whether the user is on the way to a lockout. An older HSM does not tell.
+    /// Whether the user is on the way to a lockout. If the HSM refuses the query, the login decides.
     fn risks_lockout(&self, login: &api::Login<'_>) -> Result<bool, ClientError> {
         let (user, admin) = (login.name, login.name);
         let state = match self.call(&api::GetTokenState { user, admin }) {

@@ -4,7 +4,6 @@
 //! to older clones in the same configuration, so that a test copy does not take over their URIs.
 
 use strongroom_key_protocol::application::{GetInheritedLabel, InheritedLabel};
-use strongroom_key_protocol::error::ErrorCode;
 
 use crate::{ClientError, Cluster, Hsm};
 
@@ -56,10 +55,8 @@ pub(crate) fn link(clusters: &mut [Cluster]) {
 }
 
 fn inherited(hsm: &Hsm) -> Result<Option<InheritedLabel>, ClientError> {
-    match hsm.call(&GetInheritedLabel {}) {
-        Err(ClientError::Refused(ErrorCode::FunctionNotSupported)) => Ok(None),
-        reply => Ok(Some(reply?).filter(|claim| !claim.label.is_empty())),
-    }
+    let claim = hsm.call(&GetInheritedLabel {})?;
+    Ok((!claim.label.is_empty()).then_some(claim))
 }
 
 /// Whether `cluster` has the better right to the label of `claim`.

@@ -195,11 +195,11 @@ impl Slot {
         })
     }
 
-    /// Asks the HSM for the state of its token. An older HSM reports none.
+    /// Asks the HSM for the state of its token.
     ///
     /// # Errors
     /// `CKR_TOKEN_NOT_PRESENT` if the HSM is unreachable.
-    pub(crate) fn probe(&self) -> Result<(Arc<Greeting>, Option<TokenState>)> {
+    pub(crate) fn probe(&self) -> Result<(Arc<Greeting>, TokenState)> {
         let greeting = self.greeting()?;
         let state = self.token_state().map_err(|_| {
             self.invalidate_greeting();

@@ -85,8 +85,8 @@ fn refuse_second_key(api_client: &mut ApiClient, name: &str) -> Result<(), BoxEr
     .into())
 }
 
-/// Returns the keys whose tag names the machine. The caller need not be allowed to search, and an
-/// older server cannot, so an incomplete result only causes a warning.
+/// Returns the keys whose tag names the machine. The caller need not be allowed to search, so an
+/// incomplete result only causes a warning.
 fn tagged_keys(api_client: &mut ApiClient, name: &str) -> Result<Vec<Value>, BoxError> {
     let filter = format!("{NAME_TAG}={name}");
     api_client.switch_to(Service::STRONGROOM)?;

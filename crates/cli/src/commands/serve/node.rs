@@ -148,7 +148,7 @@ fn settings(config: &Config) -> impl Fn() -> BTreeMap<String, String> + use<> {
     let tokens: BTreeMap<_, _> = tokens
         .map(|token| (&token.cluster_id, &token.account))
         .collect();
-    // Left out if there are none, so that nodes of earlier versions do not seem to differ.
+    // Left out if there are none, as in version 0.7.0, whose nodes would otherwise seem to differ.
     let tokens = (!tokens.is_empty()).then(|| ("[[token]]", json!(tokens)));
     let console = config.console.iter();
     let readers = BTreeSet::from_iter(console.flat_map(|table| &table.status_accounts));

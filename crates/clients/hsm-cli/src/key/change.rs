@@ -128,7 +128,7 @@ pub(crate) fn set_trusted(
     connection.call(&api::SetTrusted { key, is_trusted })?;
     // Scripts may parse both output streams as JSON.
     let may_warn = is_trusted && stderr().is_terminal();
-    // An older HSM lacks this query. The change has succeeded either way.
+    // The change has succeeded even if this query fails.
     if may_warn && matches!(connection.call(&api::ExposesWrappedKeys { key }), Ok(true)) {
         crate::output::note(
             "warning: users of this key can read the keys that it wraps. To prevent that, \

@@ -97,11 +97,7 @@ pub(crate) fn token_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_TOKEN_I
         });
     }
     let (greeting, state) = slot.probe()?;
-    let (label, is_activated, pins) = match &state {
-        Some(state) => (&state.label, state.is_activated, pin_flags(state)),
-        None => (&greeting.label, greeting.is_activated, 0),
-    };
-    let initialized: CK_FLAGS = match is_activated {
+    let initialized: CK_FLAGS = match state.is_activated {
         true => CKF_TOKEN_INITIALIZED | CKF_USER_PIN_INITIALIZED,
         false => 0,
     };
@@ -110,9 +106,9 @@ pub(crate) fn token_info(library: &Library, id: CK_SLOT_ID) -> Result<CK_TOKEN_I
         false => PASSWORD_LENGTH_MIN,
     };
     Ok(CK_TOKEN_INFO {
-        label: padded(&slot.hsm()?.token_label(label)?),
+        label: padded(&slot.hsm()?.token_label(&state.label)?),
         serialNumber: padded(&greeting.serial),
-        flags: CKF_RNG | CKF_LOGIN_REQUIRED | initialized | pins,
+        flags: CKF_RNG | CKF_LOGIN_REQUIRED | initialized | pin_flags(&state),
         ulSessionCount: ulong(sessions),
         ulRwSessionCount: ulong(read_write),
         ulMinPinLen: ulong(pin_length_min),

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use strongroom_hsm_client::{ClientError, Hsm};
+use strongroom_hsm_client::Hsm;
 use strongroom_key_protocol::application::{GetTokenState, Role, TokenState};
 use strongroom_key_protocol::error::ErrorCode;
 
@@ -53,9 +53,8 @@ impl Slot {
         lock(&self.login).role
     }
 
-    /// Fetches the token's state and revalidates the login. Returns `None` if the HSM predates that
-    /// command.
-    pub(super) fn token_state(&self) -> Result<Option<TokenState>> {
+    /// Fetches the token's state and revalidates the login.
+    pub(super) fn token_state(&self) -> Result<TokenState> {
         let (before, logouts) = {
             let login = lock(&self.login);
             (login.clone(), self.logouts())
@@ -63,11 +62,7 @@ impl Slot {
         let state = self.hsm()?.call(&GetTokenState {
             user: before.name(Role::CryptoUser).as_bytes(),
             admin: before.name(Role::Admin).as_bytes(),
-        });
-        let state = match state {
-            Err(ClientError::Refused(ErrorCode::FunctionNotSupported)) => return Ok(None),
-            state => state?,
-        };
+        })?;
         if before.role.is_some() && state.role.0.is_empty() {
             let mut login = lock(&self.login);
             // The reply does not apply to a login that another thread has made in the meantime.
@@ -75,7 +70,7 @@ impl Slot {
                 self.end_login(&mut login);
             }
         }
-        Ok(Some(state))
+        Ok(state)
     }
 
     /// Logs out. The login ends even if no HSM answers, because its ticket is discarded.

@@ -198,7 +198,7 @@ impl Reply for () {
     }
 }
 
-/// `None` means that there is nothing to report. Earlier versions know that answer.
+/// `None` means that there is nothing to report. Version 0.7.0 knows that answer.
 impl<R: Reply> Reply for Option<R> {
     fn into_answer(self) -> Answer {
         self.map_or(Answer::Done, R::into_answer)

@@ -42,7 +42,7 @@ pub enum Lag {
     Backlog,
     /// The node does not answer.
     Silent,
-    /// The node runs an older version, or is configured to keep no copies.
+    /// The node is configured to keep no copies.
     Unsupported,
     /// Its disk is nearly full.
     NoRoom,

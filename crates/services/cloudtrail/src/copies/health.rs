@@ -126,7 +126,7 @@ fn lagging(node: &str, log: &LogId, lag: &Lag) -> Finding {
         Lag::Silent => ("it does not answer", "check its disk and the network"),
         Lag::Unsupported => (
             "it keeps no copies",
-            "upgrade it, and remove copy_audit_log from its [cluster]",
+            "remove copy_audit_log from its [cluster]",
         ),
         Lag::NoRoom => (
             "its disk has no room for the copy",

@@ -373,10 +373,10 @@ impl<'p> Part<'p> {
         let mut covering = RIGHTS.iter().filter(|right| {
             right.kind == asset.kind && actions.iter().all(|action| right.main.contains(action))
         });
-        // Clients of version 0.6.0 can read the answer until somebody gives a later level.
+        // A level that is not basic describes the access only if somebody has given it.
         let is_given = |right: &Right| given.iter().any(|given| given.permission.right == right);
         let right = covering
-            .find(|right| right.is_released() || is_given(right))
+            .find(|right| right.is_basic() || is_given(right))
             .unwrap_or(self.broad);
         let is_missing = |action| asset.is_meant_for(action) && !actions.contains(&action);
         if right.main.iter().copied().any(is_missing) {

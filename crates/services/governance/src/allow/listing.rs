@@ -75,7 +75,7 @@ impl Operation for ListPrincipals {
             levels: LevelDefinitionList(
                 RIGHTS
                     .iter()
-                    .filter(|right| right.is_released())
+                    .filter(|right| right.is_basic())
                     .map(definition)
                     .collect(),
             ),
@@ -226,7 +226,7 @@ fn written(name: String, statement: &Statement) -> Option<WrittenStatement> {
     let is_positive = matches!(listed, Listed::These(_));
     RIGHTS
         .iter()
-        .filter(|right| right.is_released())
+        .filter(|right| right.is_basic())
         .flat_map(Right::evidence)
         .find(|action| {
             let action = action.to_ascii_lowercase();

@@ -241,8 +241,8 @@ impl Right {
         self.main.iter().chain(self.auxiliary).copied()
     }
 
-    /// Returns whether version 0.6.0 knows it. The clients of that version cannot read the others.
-    pub(super) fn is_released(&self) -> bool {
+    /// Returns whether reports may use it to describe access that `allow` has not given.
+    pub(super) fn is_basic(&self) -> bool {
         use PermissionLevel::{DecryptOnly, Delete, Share};
         !matches!(self.level, DecryptOnly | Delete | Share)
     }

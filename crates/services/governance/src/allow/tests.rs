@@ -670,7 +670,7 @@ fn the_stored_policies_of_each_release_are_still_recognized() {
     let released = AccessPolicy::parse(include_str!("stored_policy.json")).unwrap();
     let with_givers = AccessPolicy::parse(include_str!("stored_policy_with_givers.json")).unwrap();
     for right in &RIGHTS {
-        assert_eq!(has(&released, right), right.is_released(), "{}", right.sid);
+        assert_eq!(has(&released, right), right.is_basic(), "{}", right.sid);
         assert!(has(&with_givers, right), "{}", right.sid);
     }
     assert!(

@@ -98,7 +98,7 @@ pub(super) fn apply(
         .collect();
     let policy = input.get("Policy").cloned();
     api_client.call(&Asked::about(operation, &key), &input.into())?;
-    // AWS and earlier versions cannot check a policy.
+    // AWS cannot check a policy.
     if let Some(policy) = policy
         && api_client
             .switch_to(strongroom_http_client::Service::STRONGROOM)

@@ -47,7 +47,7 @@ pub(super) fn report(
     shown_max: usize,
 ) {
     let Some(used) = response.and_then(|response| response.get("Use")) else {
-        // AWS and earlier versions can tell only the last use.
+        // AWS and version 0.7.0 can tell only the last use.
         let last = last_use_from_kms(api_client, arn);
         let last = last.unwrap_or_else(|error| format!("could not be checked: {error}"));
         show("last use", &last);

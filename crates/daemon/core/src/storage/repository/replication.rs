@@ -24,9 +24,9 @@ struct Store {
     writes: Vec<(ByteVec, Option<u64>, Option<ByteVec>)>,
     #[n(2)]
     note: ByteVec,
-    /// See [`Changes::using_reserve`]. Earlier versions omit it.
+    /// See [`Changes::using_reserve`].
     #[n(3)]
-    uses_reserve: Option<bool>,
+    uses_reserve: bool,
 }
 
 /// The outcome of a [`Store`] request.
@@ -71,7 +71,7 @@ impl Store {
             reads: reads.map(|(key, it)| (key.into(), version(it))).collect(),
             writes: writes.collect(),
             note: note.into(),
-            uses_reserve: Some(uses_reserve),
+            uses_reserve,
         }
     }
 
@@ -90,8 +90,8 @@ impl Store {
         let lead = nodes.lead()?;
         let (replica, note) = (nodes.replica(), || self.note.to_vec());
         let pending = match self.uses_reserve {
-            Some(true) => replica.commit_with_reserve(commit, &note),
-            Some(false) | None => replica.commit_with_note(commit, &note),
+            true => replica.commit_with_reserve(commit, &note),
+            false => replica.commit_with_note(commit, &note),
         };
         let stored = match pending.await {
             Ok(Outcome::Committed { .. }) => Stored::Committed,

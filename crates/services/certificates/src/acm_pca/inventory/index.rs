@@ -21,8 +21,6 @@ use crate::acm_pca::records::{CertificateRecord, RevocationRecord};
 pub(super) struct Index {
     pub(super) entries: BTreeMap<Position, Entry>,
     expiries: HashMap<[u8; 16], UnixMillis>,
-    /// The leader's term in which it was built.
-    term: Option<u64>,
 }
 
 /// The place of a certificate in the index.
@@ -42,16 +40,7 @@ pub(super) struct Entry {
 impl Index {
     /// Returns the index of the CA with this id. The first call on a node builds it.
     pub(super) async fn current(core: &Core, authority: &str) -> Result<Current<Self>, Failure> {
-        let (records, scope) = (&core.records, authority.to_owned());
-        let term = core.nodes().map_or(0, |nodes| nodes.term());
-        let mut index = records.view::<Self>(&scope).await?;
-        // During a rolling upgrade, the previous leader may not have announced its certificates.
-        if index.term.is_some_and(|built| built < term) {
-            records.drop_view::<Self>(&scope);
-            index = records.view::<Self>(&scope).await?;
-        }
-        index.term = index.term.or(Some(term));
-        Ok(index)
+        core.records.view::<Self>(&authority.to_owned()).await
     }
 }
 
