@@ -214,9 +214,8 @@ impl Serving {
         } else if state.file.is_some_and(|file| !file.is_listed) {
             Some(found(
                 "the main site has not acknowledged this standby, which is new, or whose data folder was copied or moved",
-                "wait a few seconds; the main server must run this version and write its journal, \
-                 and `strongroom upgrade finalize` must have run there; if the main site is lost, \
-                 put the former folder back, or run `strongroom promote`",
+                "wait a few seconds; the main server must run this version and write its journal; \
+                 if the main site is lost, put the former folder back, or run `strongroom promote`",
             ))
         } else {
             None

@@ -61,7 +61,7 @@ pub struct HsmClusterRecord {
     /// The backup content to copy while the stage is [`ClusterStage::Restoring`].
     #[n(16)]
     pub restoring: Option<BackupContentRecord>,
-    /// Whether its HSMs enforce the FIPS mode. Absent if not, and before stored version 2.
+    /// Whether its HSMs enforce the FIPS mode. Absent if not.
     #[n(17)]
     pub enforces_fips: Option<bool>,
 }

@@ -424,8 +424,7 @@ pub enum MaterialRole {
     /// PENDING_MULTI_REGION_IMPORT_AND_ROTATION.
     #[n(3)]
     PendingMultiRegionImport,
-    /// A later version of a key that signs or computes MACs, which only the Vault port uses. Only
-    /// stored version 4 and later have it.
+    /// A later version of a key that signs or computes MACs, which only the Vault port uses.
     #[n(4)]
     TransitVersion,
 }
