@@ -55,11 +55,11 @@ pub struct SecretRecord {
     /// The ARNs of former primaries that the resource policy came from. A Deny for them still applies.
     #[n(18)]
     pub policy_origins: Option<Vec<String>>,
-    /// The `custom_metadata` of Vault clients, by key. Only stored version 4 and later have it.
+    /// The `custom_metadata` of Vault clients, by key.
     #[n(19)]
     pub custom_metadata: Option<Vec<TagRecord>>,
     /// The retention that applies unless a tag sets one. It comes from the secret's former tags or
-    /// from its primary. Only programs of stored version 4 and later honour it.
+    /// from its primary.
     #[n(20)]
     pub retention: Option<Retention>,
 }
@@ -99,7 +99,7 @@ pub struct VersionRecord {
     /// The start of the last day, in UTC, on which the value was read.
     #[n(4)]
     pub accessed: Option<Millis>,
-    /// When a Vault client deleted it. Only stored version 3 and later have this field.
+    /// When a Vault client deleted it.
     #[n(5)]
     pub deleted: Option<Millis>,
     /// True if it is known never to have had AWSCURRENT. An older program drops this field.
