@@ -13,7 +13,7 @@ from journal_site import assert_decrypts, encrypt, new_key
 from nodes import Node, Nodes
 from release_checks import BACKUP, StoredRelease, check_content, finalize, start_restored, upgrade_state
 from slots import SHARES, Server
-from stored_checks import Stored, check_reads, install
+from stored_checks import Stored, check_calls, check_reads, install
 from stored_services import site
 
 MIGRATED = "migrated the store"
@@ -134,4 +134,5 @@ def test_a_store_of_version_1_begins_a_journal(nodes: Nodes, monkeypatch: pytest
     recovered.command("recover", "--yes", "--secret-file", "../secret")
     recovered.start()
     assert_decrypts(recovered, ciphertext)
-    check(stored, recovered)
+    decryptions = [call for call in stored.known["calls"] if call["operation"] == "decrypt"]
+    check_calls(stored.connect(recovered), decryptions)
