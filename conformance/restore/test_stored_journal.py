@@ -69,6 +69,8 @@ def test_an_upgraded_server_is_not_held_and_continues_its_journal(stage: Stage) 
 def test_a_stored_identity_reveals_a_move(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     node, known = unpack("7b65f540-original", site, monkeypatch, keeps_identity=True)
     node.start()
+    node.reports("deletion_held", "moved or copied")
+    node.command("resume", "--yes")
     assert check_continues(node, known) != known["journal"]
 
 
@@ -93,7 +95,7 @@ def test_a_journal_restores_and_resumes(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("has_outage", [False, True])
-@pytest.mark.parametrize("commit", ["e282cf23", pytest.param("7b65f540", marks=pytest.mark.long)])
+@pytest.mark.parametrize("commit", ["c308656c", pytest.param("7b65f540", marks=pytest.mark.long)])
 def test_an_outdated_folder_is_not_migrated_into_a_fork(
     site: Site, monkeypatch: pytest.MonkeyPatch, commit: str, *, has_outage: bool
 ) -> None:
