@@ -1,6 +1,7 @@
 """The migration of stores from before version 0.7.0, on the stored data of each release."""
 
 import json
+import os
 import pathlib
 import shutil
 import time
@@ -99,9 +100,27 @@ def test_the_backup_restores_and_lasts_until_finalizing(
 def test_the_backup_does_not_outlast_its_seal(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     _, node = unpack(nodes, monkeypatch, "56d01280-server")
     node.start()
-    assert (node.data / BACKUP).exists()
+    # A clock that was ahead at the migration makes the backup look newer than any later seal.
+    os.utime(node.data / BACKUP, (time.time() + 3600,) * 2)
     Server(node).add("successors", *SHARES, by="officers")
     until((node.data / BACKUP).exists, False.__eq__)
+
+
+def test_no_file_of_the_migration_keeps_keys_for_ever(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
+    _, node = unpack(nodes, monkeypatch, f"{PLAIN}-server")
+    node.start()
+    node.stop()
+    # This is what a leader leaves that is killed while it writes the backup.
+    draft = (node.data / BACKUP).rename(node.data / f"{BACKUP}.new")
+    (node.data / "before-migration.seal-digest").unlink()
+    content = draft.read_bytes()
+    node.start()
+    until(draft.exists, False.__eq__)
+    node.stop()
+    for file in (draft, node.data / BACKUP):
+        file.write_bytes(content)
+    node.command("zeroize", "--yes")
+    assert not [*node.data.glob(f"{BACKUP}*")]
 
 
 def test_nothing_is_served_or_migrated_without_the_backup(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -112,7 +131,8 @@ def test_nothing_is_served_or_migrated_without_the_backup(nodes: Nodes, monkeypa
     assert json.loads(node.monitor("/ready"))["reasons"] == ["unmigrated"]
     with pytest.raises(ClientError, match="migrating its data"):
         node.connect("kms").list_keys()
-    assert "migrated first" in node.command("upgrade", "finalize", "--yes", status=1)
+    for command in (["upgrade", "finalize", "--yes"], ["account", "create", "444455556666"]):
+        assert "migrated first" in node.command(*command, status=1)
     assert upgrade_state(node) == (1, "waiting")
     (node.data / BACKUP).rmdir()
     node.wait_until_ready()

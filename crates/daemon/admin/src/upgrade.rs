@@ -4,8 +4,11 @@ use serde::{Deserialize, Serialize};
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
 use strongroom_core::nodes::NodeStatus;
+use strongroom_core::restriction::Restriction;
 use strongroom_core::unsealed::Core;
 use strongroom_store::StoreVersion;
+
+use crate::socket::Refusal;
 
 const FINALIZE: &str = "when you no longer need to roll back, run `strongroom upgrade finalize`";
 const MIGRATE: &str = "the store must be migrated first: see `strongroom status`";
@@ -38,6 +41,15 @@ pub struct UpgradeStatus {
 /// Keeps two operators from recording the same upgrade.
 #[derive(Default)]
 struct Turn(tokio::sync::Mutex<()>);
+
+/// Refuses to work with a store whose records may not have the present forms yet.
+pub(super) fn require_migrated(core: &Core) -> Result<(), Refusal> {
+    // A new node has no version until it is current.
+    match core.is_current() && core.records.is(Restriction::Unmigrated) {
+        true => Err(Refusal::because(MIGRATE)),
+        false => Ok(()),
+    }
+}
 
 /// Returns the state of the upgrade. Unless it is finalized, this asks every node.
 pub(super) async fn status(core: &Core) -> Result<UpgradeStatus, Failure> {

@@ -17,6 +17,7 @@ use strongroom_server::server::Server;
 use strongroom_store::Cursor;
 
 use super::Refusal;
+use crate::upgrade;
 
 type Outcome<T> = Result<T, Refusal>;
 
@@ -35,7 +36,9 @@ impl Context<'_> {
 
 fn unsealed(server: &Server) -> Outcome<Arc<Core>> {
     let sealed = || Refusal::because("the server is sealed");
-    server.core().ok_or_else(sealed)
+    let core = server.core().ok_or_else(sealed)?;
+    upgrade::require_migrated(&core)?;
+    Ok(core)
 }
 
 fn parse_cursor(text: Option<&str>) -> Option<Cursor> {

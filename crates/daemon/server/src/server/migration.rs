@@ -5,14 +5,14 @@
 
 pub(super) mod last_uses;
 
-use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
+use std::{fs, io};
 
 use strongroom_backup::NotMade;
 use strongroom_backup::schedule::Source;
-use strongroom_base::durable::replace_file_with;
+use strongroom_base::durable::{DRAFT_SUFFIX, remove_file, replace_file, replace_file_with};
 use strongroom_core::domain::SEAL_FILE;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::nodes::NodeStatus;
@@ -20,14 +20,17 @@ use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
+use strongroom_crypto::digest::sha256;
 use strongroom_health::Condition;
-use strongroom_store::{Kind, StoreVersion, remove_file};
+use strongroom_store::{Kind, StoreVersion};
 
 use super::Server;
 use crate::services::CATALOG;
 
 /// The backup in the data folder that precedes the migration.
-const BACKUP_FILE: &str = "before-migration.backup";
+pub const BACKUP_FILE: &str = "before-migration.backup";
+/// Holds the SHA-256 digest of the `hsm.seal` in that backup.
+const DIGEST_FILE: &str = "before-migration.seal-digest";
 const PAUSE: Duration = Duration::from_millis(250);
 const RETRY: Next = Next::Retry {
     min: Duration::from_secs(1),
@@ -64,7 +67,8 @@ impl Obstacle {
             Self::Follower => "upgrade all nodes, and see `strongroom status` on the leader",
             Self::Uncompared => "if this lasts, resolve journal_failing",
             Self::OlderNode(_) => "stop or upgrade that node",
-            Self::Backup(_) | Self::Failed(_) => "fix that cause; the server tries again",
+            Self::Backup(_) => "the disk needs free space for a copy of the store, and 32 MiB more",
+            Self::Failed(_) => "fix that cause; the server tries again",
         }
     }
 }
@@ -198,23 +202,38 @@ async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
     let source = Source::unlinked(data.to_owned(), kind, core.env.clock.now());
     let data = data.to_owned();
     let write = move |file: &mut _| source.write(file).map_err(io::Error::other::<NotMade>);
-    strongroom_workers::spawn_blocking(move || replace_file_with(&data, BACKUP_FILE, write)).await?
+    let writing = strongroom_workers::spawn_blocking(move || {
+        let digest = seal_digest(&data)?;
+        replace_file_with(&data, BACKUP_FILE, write)?;
+        replace_file(&data, DIGEST_FILE, &digest)
+    });
+    writing.await?
+}
+
+fn seal_digest(data: &Path) -> io::Result<[u8; 32]> {
+    Ok(sha256(&[&fs::read(data.join(SEAL_FILE))?]))
 }
 
 /// Does what remains on each node after the migration, and returns whether nothing is left.
 async fn clean_up(core: &Core, data: &Path) -> Result<bool, Failure> {
     last_uses::store(core, data).await?;
-    let modified = |name| data.join(name).metadata().and_then(|file| file.modified());
-    let Ok(made) = modified(BACKUP_FILE) else {
-        return Ok(true);
-    };
-    // The backup has the former `hsm.seal`, which a removed slot would still open.
-    let has_old_seal = modified(SEAL_FILE).is_ok_and(|changed| changed > made);
-    if !has_old_seal && core.records.version()? < StoreVersion::NEWEST {
+    // A removed slot would still open the backup, so it does not outlast the seal that it has.
+    let has_present_seal = fs::read(data.join(DIGEST_FILE))
+        .is_ok_and(|saved| seal_digest(data).is_ok_and(|digest| saved == digest));
+    if has_present_seal && core.records.version()? < StoreVersion::NEWEST {
         return Ok(false);
     }
-    remove_file(data, BACKUP_FILE).map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?;
-    tracing::info!("removed the backup from before the migration");
+    // A leader that was killed while it wrote the backup has left a draft.
+    for name in [
+        &format!("{BACKUP_FILE}{DRAFT_SUFFIX}"),
+        BACKUP_FILE,
+        DIGEST_FILE,
+    ] {
+        if data.join(name).exists() {
+            remove_file(data, name).map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?;
+            tracing::info!(file = name, "removed a file of the migration");
+        }
+    }
     Ok(true)
 }
 
