@@ -9,25 +9,37 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_crypto::digest::sha256;
 
+/// Begins the tokens of [`issue_bytes`]. A reader of any other form, which may not check more than
+/// the first byte or the encoding, thus refuses them instead of returning a wrong page.
+const BINARY: &[u8] = &[0xff];
+
 /// Returns the token that continues the list identified by `list` after `position`.
 pub fn issue(list: &str, position: &str) -> String {
-    issue_bytes(list.as_bytes(), position.as_bytes())
+    encode(&[], list.as_bytes(), position.as_bytes())
 }
 
 /// Returns the position in `token`, unless the token is malformed or belongs to another list.
 pub fn position(list: &str, token: &str) -> Option<String> {
-    String::from_utf8(position_bytes(list.as_bytes(), token)?).ok()
+    String::from_utf8(decode(&[], list.as_bytes(), token)?).ok()
 }
 
 /// Like [`issue`], for a list or position that is not text.
 pub fn issue_bytes(list: &[u8], position: &[u8]) -> String {
-    URL_SAFE_NO_PAD.encode([checksum(list, position).as_slice(), position].concat())
+    encode(BINARY, list, position)
 }
 
 /// Like [`position`], for a list or position that is not text.
 pub fn position_bytes(list: &[u8], token: &str) -> Option<Vec<u8>> {
+    decode(BINARY, list, token)
+}
+
+fn encode(prefix: &[u8], list: &[u8], position: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode([prefix, &checksum(list, position), position].concat())
+}
+
+fn decode(prefix: &[u8], list: &[u8], token: &str) -> Option<Vec<u8>> {
     let bytes = URL_SAFE_NO_PAD.decode(token).ok()?;
-    let (sum, position) = bytes.split_first_chunk::<4>()?;
+    let (sum, position) = bytes.strip_prefix(prefix)?.split_first_chunk::<4>()?;
     (*sum == checksum(list, position)).then(|| position.to_vec())
 }
 
@@ -56,6 +68,7 @@ mod tests {
     fn a_token_has_fixed_bytes() {
         assert_eq!(issue("list", "item"), "QCDQ4Wl0ZW0");
         assert_eq!(position("list", "QCDQ4Wl0ZW0").unwrap(), "item");
+        assert_eq!(issue_bytes(b"list", b"item"), "_0Ag0OFpdGVt");
     }
 
     #[test]

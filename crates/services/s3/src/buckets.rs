@@ -364,7 +364,8 @@ impl Operation for ListBuckets {
             usize::try_from(limit).unwrap_or(BUCKETS_MAX)
         });
         let last = page_tokens::truncate(&mut owned, limit);
-        let token = last.map(|last| page_tokens::issue(&list, &last.name).into());
+        let token =
+            last.map(|last| page_tokens::issue_bytes(list.as_bytes(), last.name.as_bytes()).into());
         // S3 API, Bucket: the Region is included only if the request has a parameter.
         let has_no_parameters = *input == ListBucketsRequest::default();
         let buckets = owned.iter().map(|bucket| ApiBucket {
@@ -384,6 +385,7 @@ impl Operation for ListBuckets {
 
 /// Decodes a continuation token. Fails with InvalidArgument.
 fn decode_token(list: &str, token: &str) -> Result<String, Failure> {
-    let name = page_tokens::position(list, token);
+    let name = page_tokens::position_bytes(list.as_bytes(), token);
+    let name = name.and_then(|name| String::from_utf8(name).ok());
     name.ok_or_else(|| refuse_with(Code::InvalidArgument, text::INVALID_CONTINUATION_TOKEN))
 }
