@@ -114,7 +114,7 @@ impl Listing {
         let oldest = list_own()?.into_iter().next();
         let own = list_own()?;
         // The server lists a replaced log before it clears this, so reading in this order hides none.
-        let has_unlisted = !replacement::pending(&folder)?.is_empty();
+        let has_unlisted = !replacement::pending(&folder).is_ok_and(|it| it.is_empty());
         let registry = match others {
             OtherNodes::None => Registry::default(),
             _ => Registry::read_file(&folder)?,
