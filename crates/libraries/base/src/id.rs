@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::ops::Range;
 use std::str::FromStr;
 
 use crate::env::Random;
@@ -11,10 +12,13 @@ use crate::hex;
 const UUID_LENGTH: usize = 36;
 /// The offsets of the dashes in a UUID.
 const UUID_DASHES: [usize; 4] = [8, 13, 18, 23];
-/// The offsets of a UUID's 32 digits.
-const UUID_DIGITS: [usize; 32] = [
-    0, 1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 15, 16, 17, 19, 20, 21, 22, 24, 25, 26, 27, 28, 29,
-    30, 31, 32, 33, 34, 35,
+/// The groups of a UUID: the range of their digits among all 32, and their offset in its text.
+const UUID_GROUPS: [(Range<usize>, usize); 5] = [
+    (0..8, 0),
+    (8..12, 9),
+    (12..16, 14),
+    (16..20, 19),
+    (20..32, 24),
 ];
 
 /// The error for text that is not a valid identifier.
@@ -182,9 +186,9 @@ pub fn uuid_text(bytes: &[u8; 16]) -> String {
 fn uuid_letters(bytes: &[u8; 16]) -> [u8; UUID_LENGTH] {
     let (mut digits, mut letters) = ([0; 32], [b'-'; UUID_LENGTH]);
     hex::write(bytes, &mut digits);
-    for (digit, at) in digits.into_iter().zip(UUID_DIGITS) {
-        if let Some(letter) = letters.get_mut(at) {
-            *letter = digit;
+    for (group, at) in UUID_GROUPS {
+        if let (Some(to), Some(from)) = (letters.get_mut(at..at + group.len()), digits.get(group)) {
+            to.copy_from_slice(from);
         }
     }
     letters
@@ -196,7 +200,12 @@ pub fn uuid_bytes(text: &str) -> Result<[u8; 16], InvalidId> {
     if !UUID_DASHES.iter().all(|at| text.get(*at) == Some(&b'-')) {
         return Err(InvalidId);
     }
-    let digits = UUID_DIGITS.map(|at| text.get(at).copied().unwrap_or_default());
+    let mut digits = [0; 32];
+    for (group, at) in UUID_GROUPS {
+        if let (Some(from), Some(to)) = (text.get(at..at + group.len()), digits.get_mut(group)) {
+            to.copy_from_slice(from);
+        }
+    }
     let mut bytes = [0; 16];
     base16ct::lower::decode(digits, &mut bytes).map_err(|_| InvalidId)?;
     Ok(bytes)

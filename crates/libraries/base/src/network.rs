@@ -28,6 +28,7 @@ impl Network {
     }
 
     /// Returns whether `address` is in the range.
+    #[inline]
     pub fn contains(self, address: IpAddr) -> bool {
         self.0.contains(&address)
     }
