@@ -11,7 +11,7 @@ use strongroom_crypto::digest::sha256;
 
 /// Begins the tokens of [`issue_bytes`]. A reader of any other form, which may not check more than
 /// the first byte or the encoding, thus refuses them instead of returning a wrong page.
-const BINARY: &[u8] = &[0xff];
+const BINARY: &[u8] = &[0xfe];
 
 /// Returns the token that continues the list identified by `list` after `position`.
 pub fn issue(list: &str, position: &str) -> String {
@@ -68,7 +68,7 @@ mod tests {
     fn a_token_has_fixed_bytes() {
         assert_eq!(issue("list", "item"), "QCDQ4Wl0ZW0");
         assert_eq!(position("list", "QCDQ4Wl0ZW0").unwrap(), "item");
-        assert_eq!(issue_bytes(b"list", b"item"), "_0Ag0OFpdGVt");
+        assert_eq!(issue_bytes(b"list", b"item"), "_kAg0OFpdGVt");
     }
 
     #[test]
