@@ -97,10 +97,10 @@ impl Writer {
     }
 }
 
-/// RFC 8259 §7: quotation mark, reverse solidus and control characters. Without an early end, so that many bytes are looked
-/// at in one step.
+/// RFC 8259 §7: quotation mark, reverse solidus and control characters. It has no branch, not even
+/// a `||`, so that the compiler checks many bytes at once.
 fn needs_escapes(text: &str) -> bool {
-    let is_special = |byte: u8| byte < b' ' || byte == b'"' || byte == b'\\';
+    let is_special = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\');
     text.bytes()
         .fold(false, |found, byte| found | is_special(byte))
 }
