@@ -1,5 +1,6 @@
 """The migration of stores from before version 0.7.0, on the stored data of each release."""
 
+import hashlib
 import json
 import os
 import pathlib
@@ -18,6 +19,7 @@ from stored_checks import Stored, check_calls, check_reads, install
 from stored_services import site
 
 MIGRATED = "migrated the store"
+DIGEST = "before-migration.seal-digest"
 # The release of stored version 1 that needs no devices.
 PLAIN = "15d55315"
 LONG = [pytest.param(commit, marks=pytest.mark.long) for commit in ("56d01280", "e282cf23", "c308656c", "7b65f540")]
@@ -106,13 +108,29 @@ def test_the_backup_does_not_outlast_its_seal(nodes: Nodes, monkeypatch: pytest.
     until((node.data / BACKUP).exists, False.__eq__)
 
 
+def test_the_backup_does_not_outlast_its_seal_while_the_migration_waits(
+    nodes: Nodes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    _, node = unpack(nodes, monkeypatch, "56d01280-server")
+    node.settings["backup"] = {"folder": "../unmounted/target"}
+    node.configure()
+    # This is what an attempt leaves that is killed after the backup.
+    (node.data / BACKUP).write_bytes(b"keys")
+    (node.data / DIGEST).write_bytes(hashlib.sha256((node.data / "hsm.seal").read_bytes()).digest())
+    node.spawn()
+    node.reports("migration_pending", "not been compared")
+    assert (node.data / BACKUP).exists()
+    node.command("domain", "rotate")
+    until((node.data / BACKUP).exists, False.__eq__)
+
+
 def test_no_file_of_the_migration_keeps_keys_for_ever(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     _, node = unpack(nodes, monkeypatch, f"{PLAIN}-server")
     node.start()
     node.stop()
     # This is what a leader leaves that is killed while it writes the backup.
     draft = (node.data / BACKUP).rename(node.data / f"{BACKUP}.new")
-    (node.data / "before-migration.seal-digest").unlink()
+    (node.data / DIGEST).unlink()
     content = draft.read_bytes()
     node.start()
     until(draft.exists, False.__eq__)

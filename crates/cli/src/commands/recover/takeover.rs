@@ -9,7 +9,7 @@ use strongroom_backup::Origin;
 use strongroom_backup::journal::Doubt;
 use strongroom_backup::takeover::Side;
 use strongroom_base::{Env, Secret};
-use strongroom_core::restriction::Activity;
+use strongroom_core::restriction::{Activity, Restriction};
 
 use super::process::Process;
 use super::{Arguments, Restored};
@@ -183,13 +183,13 @@ fn report_health(
             printable(&found.next_step)
         ));
     }
-    match status
-        .restrictions
-        .contains_key(Activity::RunSchedules.name())
-    {
-        true => Err(
+    match status.restrictions.get(Activity::RunSchedules.name()) {
+        Some(cause) if cause == Restriction::Unmigrated.name() => {
+            Err("the server serves no calls until it has migrated its store".into())
+        }
+        Some(_) => Err(
             "the server is on hold again; stop any other server that writes to the target".into(),
         ),
-        false => Ok(()),
+        None => Ok(()),
     }
 }

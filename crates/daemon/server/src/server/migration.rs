@@ -38,7 +38,8 @@ const RETRY: Next = Next::Retry {
 };
 /// How long [`Server::wait_for_migration`] waits.
 const WAIT_MAX: Duration = Duration::from_secs(15);
-const JOB: &str = "the migration";
+const BACKUP_JOB: &str = "the backup from before the migration";
+const USES_JOB: &str = "the last uses from before the migration";
 
 /// The reason why a store is not migrated.
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +65,10 @@ impl From<Failure> for Obstacle {
 impl Obstacle {
     fn remedy(&self) -> &'static str {
         match self {
-            Self::Follower => "upgrade all nodes, and see `strongroom status` on the leader",
+            Self::Follower => {
+                "if the leader runs version 0.7.0, run `strongroom upgrade finalize` there; \
+                 otherwise upgrade it, and see its `strongroom status`"
+            }
             Self::Uncompared => "if this lasts, resolve journal_failing",
             Self::OlderNode(_) => "stop or upgrade that node",
             Self::Backup(_) => "the disk needs free space for a copy of the store, and 32 MiB more",
@@ -142,6 +146,10 @@ impl Routine for Migration {
         let Some(server) = self.0.upgrade() else {
             return Next::Stop;
         };
+        let data = server.folder.path();
+        // In every state, because slots can change while the migration waits.
+        let has_backup = expire_backup(&core, data);
+        core.record_job(BACKUP_JOB, has_backup.as_ref().err());
         if !core.is_current() {
             return Next::After(PAUSE);
         }
@@ -156,11 +164,11 @@ impl Routine for Migration {
             };
         }
         report(&core, None);
-        let finished = clean_up(&core, server.folder.path()).await;
-        core.record_job(JOB, finished.as_ref().err());
-        match finished {
-            Ok(true) => Next::Stop,
-            Ok(false) => Next::After(PAUSE),
+        let stored = last_uses::store(&core, data).await;
+        core.record_job(USES_JOB, stored.as_ref().err());
+        match stored.and(has_backup) {
+            Ok(false) => Next::Stop,
+            Ok(true) => Next::After(PAUSE),
             Err(_) => RETRY,
         }
     }
@@ -203,6 +211,7 @@ async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
     let data = data.to_owned();
     let write = move |file: &mut _| source.write(file).map_err(io::Error::other::<NotMade>);
     let writing = strongroom_workers::spawn_blocking(move || {
+        remove_backup(&data)?;
         let digest = seal_digest(&data)?;
         replace_file_with(&data, BACKUP_FILE, write)?;
         replace_file(&data, DIGEST_FILE, &digest)
@@ -214,27 +223,28 @@ fn seal_digest(data: &Path) -> io::Result<[u8; 32]> {
     Ok(sha256(&[&fs::read(data.join(SEAL_FILE))?]))
 }
 
-/// Does what remains on each node after the migration, and returns whether nothing is left.
-async fn clean_up(core: &Core, data: &Path) -> Result<bool, Failure> {
-    last_uses::store(core, data).await?;
-    // A removed slot would still open the backup, so it does not outlast the seal that it has.
+/// Removes the backup unless it is still needed, and returns whether it remains. A removed slot would
+/// still open it, so it does not outlast the seal that it has.
+fn expire_backup(core: &Core, data: &Path) -> Result<bool, Failure> {
     let has_present_seal = fs::read(data.join(DIGEST_FILE))
         .is_ok_and(|saved| seal_digest(data).is_ok_and(|digest| saved == digest));
-    if has_present_seal && core.records.version()? < StoreVersion::NEWEST {
-        return Ok(false);
+    let is_needed = has_present_seal && core.records.version()? < StoreVersion::NEWEST;
+    if !is_needed {
+        remove_backup(data).map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?;
     }
-    // A leader that was killed while it wrote the backup has left a draft.
-    for name in [
-        &format!("{BACKUP_FILE}{DRAFT_SUFFIX}"),
-        BACKUP_FILE,
-        DIGEST_FILE,
-    ] {
+    Ok(is_needed)
+}
+
+/// Also removes the draft of a server that was killed while it wrote the backup.
+fn remove_backup(data: &Path) -> io::Result<()> {
+    let draft = format!("{BACKUP_FILE}{DRAFT_SUFFIX}");
+    for name in [DIGEST_FILE, BACKUP_FILE, &draft] {
         if data.join(name).exists() {
-            remove_file(data, name).map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?;
+            remove_file(data, name)?;
             tracing::info!(file = name, "removed a file of the migration");
         }
     }
-    Ok(true)
+    Ok(())
 }
 
 #[cfg(test)]

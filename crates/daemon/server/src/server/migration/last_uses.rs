@@ -30,6 +30,7 @@ pub(in crate::server) async fn recover(core: &Core, data: &Path) -> Result<(), F
     if !is_pending(data) && core.records.version()? > StoreVersion::V1 {
         return Ok(());
     }
+    tracing::info!("reading the last uses of access keys and roles from the audit log");
     let log = core.audit.folder().to_owned();
     let reading = strongroom_workers::spawn_blocking(move || read_log(&log)).await;
     let uses = reading.unwrap_or_else(|error| Err(error.into()));
