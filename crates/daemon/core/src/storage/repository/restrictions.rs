@@ -319,10 +319,11 @@ impl Repository {
     /// A serving standby changes nothing, and receives the migration from its main server.
     #[cold]
     fn needs_migration(&self) -> bool {
-        let is_migrated = self.following().is_some()
-            || self
-                .version()
-                .is_ok_and(|version| version >= StoreVersion::OLDEST_SERVED);
+        // A damaged store cannot be migrated, and must still answer what it can.
+        let Ok(version) = self.version() else {
+            return false;
+        };
+        let is_migrated = self.following().is_some() || version >= StoreVersion::OLDEST_SERVED;
         self.gate
             .is_migrated
             .fetch_or(is_migrated, Ordering::Relaxed);

@@ -27,7 +27,7 @@ type Uses = HashMap<String, (UnixMillis, String, Region)>;
 
 /// Notes the uses in memory, if the store may lack them. Call it before `core` joins its cluster.
 pub(in crate::server) async fn recover(core: &Core, data: &Path) -> Result<(), Failure> {
-    if !is_pending(data) && core.records.version()? > StoreVersion::V1 {
+    if !is_pending(data) && !matches!(core.records.version(), Ok(StoreVersion::V1)) {
         return Ok(());
     }
     tracing::info!("reading the last uses of access keys and roles from the audit log");
