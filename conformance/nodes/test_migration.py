@@ -149,7 +149,7 @@ def test_nothing_is_served_or_migrated_without_the_backup(nodes: Nodes, monkeypa
     assert json.loads(node.monitor("/ready"))["reasons"] == ["unmigrated"]
     with pytest.raises(ClientError, match="migrating its data"):
         node.connect("kms").list_keys()
-    for command in (["upgrade", "finalize", "--yes"], ["account", "create", "444455556666"]):
+    for command in (["upgrade", "finalize", "--yes"], ["account", "create"]):
         assert "migrated first" in node.command(*command, status=1)
     assert upgrade_state(node) == (1, "waiting")
     (node.data / BACKUP).rmdir()
