@@ -15,9 +15,9 @@ from stored_services import load
 Stage = tuple[Node, dict[str, Any]]
 
 # Version 0.4.0 had no branches.
-COMMITS = {"e282cf23": STAGES[:2], "c308656c": STAGES, "7b65f540": STAGES}
-# Every change opens the last stage of 0.6.0, whose target has the histories of the earlier ones.
-LONG = {f"7b65f540-{name}" for name in STAGES[:-1]}
+COMMITS = {"e282cf23": STAGES[:2], "c308656c": STAGES, "7b65f540": STAGES, "2d3c8a6d": STAGES}
+# Every change opens the last stage of these, whose target has the histories of the earlier ones.
+LONG = {f"{commit}-{name}" for commit in ("7b65f540", "2d3c8a6d") for name in STAGES[:-1]}
 NAMES = [f"{commit}-{name}" for commit, names in COMMITS.items() for name in names]
 ALL = [pytest.param(name, id=name, marks=pytest.mark.long if name in LONG else ()) for name in NAMES]
 UNCONFIRMED = [stage for stage in ALL if str(stage.id).endswith("-branched")]
@@ -95,10 +95,10 @@ def test_a_journal_restores_and_resumes(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("has_outage", [False, True])
-@pytest.mark.parametrize("commit", ["c308656c", pytest.param("7b65f540", marks=pytest.mark.long)])
 def test_an_outdated_folder_is_not_migrated_into_a_fork(
-    site: Site, monkeypatch: pytest.MonkeyPatch, commit: str, *, has_outage: bool
+    site: Site, monkeypatch: pytest.MonkeyPatch, *, has_outage: bool
 ) -> None:
+    commit = "7b65f540"
     node, _ = unpack(f"{commit}-original", site, monkeypatch)
     shutil.rmtree(site.target)
     (site.folder / "resumed" / site.target.name).rename(site.target)

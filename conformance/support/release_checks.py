@@ -29,7 +29,7 @@ from stored_services import Api, Json, wait_for_key_store
 from tang import send
 
 # The stored version that each commit wrote.
-VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2, "7b65f540": 3}
+VERSIONS = {"56d01280": 1, "e282cf23": 2, "c308656c": 2, "7b65f540": 3, "2d3c8a6d": 4}
 # The backup that the migration leaves in the data folder.
 BACKUP = "before-migration.backup"
 
