@@ -219,7 +219,7 @@ def check_backup_is_refused(node: Node) -> None:
     target.settings["cluster"] = {}
     target.configure()
     assert NEWER in target.command("restore", str(node.folder / "finalized"), status=1)
-    assert not contents(target.data)
+    assert not [*target.data.glob("*")]
 
 
 def check_etcd_is_refused(node: Node, ciphertext: bytes) -> None:
