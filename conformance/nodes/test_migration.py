@@ -87,7 +87,7 @@ def test_the_backup_restores_and_lasts_until_finalizing(
     node.stop()
     node.start()
     assert node.log().count(MIGRATED) == 1
-    backup = shutil.copy(node.data / BACKUP, nodes.folder)
+    backup = str(shutil.copy(node.data / BACKUP, nodes.folder))
     finalize(node)
     until((node.data / BACKUP).exists, False.__eq__)
     node.stop()
