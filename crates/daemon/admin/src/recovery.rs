@@ -137,7 +137,7 @@ pub(super) async fn run(
     proof: Option<&str>,
 ) -> Result<Reply, Refusal> {
     let core = &*proof::unsealed(server)?;
-    crate::upgrade::require_migrated(core)?;
+    crate::upgrade::require_migrated(core).map_err(refused)?;
     let Request { mut action, reason } = serde_json::from_str(text).map_err(|_| {
         refused("invalid recovery request; check that the server runs the same version")
     })?;

@@ -8,8 +8,6 @@ use strongroom_core::restriction::Restriction;
 use strongroom_core::unsealed::Core;
 use strongroom_store::StoreVersion;
 
-use crate::socket::Refusal;
-
 const FINALIZE: &str = "when you no longer need to roll back, run `strongroom upgrade finalize`";
 const MIGRATE: &str = "the store must be migrated first: see `strongroom status`";
 
@@ -43,10 +41,10 @@ pub struct UpgradeStatus {
 struct Turn(tokio::sync::Mutex<()>);
 
 /// Refuses to work with a store whose records may not have the present forms yet.
-pub(super) fn require_migrated(core: &Core) -> Result<(), Refusal> {
+pub(super) fn require_migrated(core: &Core) -> Result<(), &'static str> {
     // A new node has no version until it is current.
     match core.is_current() && core.records.is(Restriction::Unmigrated) {
-        true => Err(Refusal::because(MIGRATE)),
+        true => Err(MIGRATE),
         false => Ok(()),
     }
 }

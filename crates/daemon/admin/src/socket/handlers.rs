@@ -37,7 +37,7 @@ impl Context<'_> {
 fn unsealed(server: &Server) -> Outcome<Arc<Core>> {
     let sealed = || Refusal::because("the server is sealed");
     let core = server.core().ok_or_else(sealed)?;
-    upgrade::require_migrated(&core)?;
+    upgrade::require_migrated(&core).map_err(Refusal::because)?;
     Ok(core)
 }
 
