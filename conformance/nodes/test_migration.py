@@ -50,11 +50,14 @@ def kill_after_backup(node: Node, seconds: float) -> None:
     """Starts the server, and kills it that long after it has written the backup or become ready."""
 
     def written() -> int | None:
-        return (node.data / BACKUP).stat().st_mtime_ns if (node.data / BACKUP).exists() else None
+        try:
+            return (node.data / BACKUP).stat().st_mtime_ns
+        except FileNotFoundError:
+            return None
 
     before, deadline = written(), time.monotonic() + 120
     node.spawn()
-    while written() == before and not node.is_ready():
+    while written() in (before, None) and not node.is_ready():
         assert node.process.poll() is None and time.monotonic() < deadline, node.log()[-3000:]
         time.sleep(0.001)
     time.sleep(seconds)
