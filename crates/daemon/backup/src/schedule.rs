@@ -283,10 +283,7 @@ impl Scheduler {
         backups
             .rounds
             .set_waiting(is_due.then_some(last_number), monotonic);
-        let kind = match core.hooks() {
-            Some(_) => Kind::Dev,
-            None => Kind::Server,
-        };
+        let kind = source::folder_kind(&core);
         Ok((is_due && lead.is_some()).then_some(Due {
             last_number,
             last_name,

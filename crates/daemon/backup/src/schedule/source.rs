@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use strongroom_base::UnixMillis;
 use strongroom_base::history::HistoryId;
+use strongroom_core::unsealed::Core;
 use strongroom_store::Kind;
 
 use crate::disk::Disk;
@@ -28,11 +29,11 @@ pub struct Source {
 
 impl Source {
     /// Describes a backup of the data folder `data` that belongs to no journal.
-    pub fn unlinked(data: PathBuf, kind: Kind, made: UnixMillis) -> Self {
+    pub fn unlinked(core: &Core, data: PathBuf) -> Self {
         Self {
             data,
-            kind,
-            made,
+            kind: folder_kind(core),
+            made: core.env.clock.now(),
             journal: None,
         }
     }
@@ -78,5 +79,13 @@ impl Source {
 
     fn unusable(&self, error: io::Error) -> NotMade {
         NotMade::File(self.data.clone(), error)
+    }
+}
+
+/// Returns the kind of the data folder of `core`.
+pub(super) fn folder_kind(core: &Core) -> Kind {
+    match core.hooks() {
+        Some(_) => Kind::Dev,
+        None => Kind::Server,
     }
 }

@@ -6,7 +6,7 @@
 pub(super) mod last_uses;
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -18,11 +18,10 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::nodes::NodeStatus;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{self, Next, Routine};
-use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
 use strongroom_crypto::digest::sha256;
 use strongroom_health::Condition;
-use strongroom_store::{Kind, StoreVersion};
+use strongroom_store::StoreVersion;
 
 use super::Server;
 use crate::services::CATALOG;
@@ -77,10 +76,6 @@ impl Obstacle {
     }
 }
 
-/// The last obstacle with its remedy, for the operator who unseals.
-#[derive(Default)]
-struct LastObstacle(Mutex<Option<String>>);
-
 impl Server {
     /// Waits briefly for the store to be migrated.
     ///
@@ -90,8 +85,7 @@ impl Server {
         let deadline = tokio::time::Instant::now() + WAIT_MAX;
         while let Some(core) = self.core().filter(|core| is_due(core)) {
             if tokio::time::Instant::now() >= deadline {
-                let last = locked(&core.extensions.get::<LastObstacle>().0).clone();
-                return Err(last.unwrap_or_else(|| "the store is being migrated".to_owned()));
+                return Err(describe_wait(&core));
             }
             drop(core);
             tokio::time::sleep(PAUSE).await;
@@ -192,8 +186,6 @@ fn report(core: &Core, obstacle: Option<Obstacle>) -> Next {
         let cause = format!("the store must be migrated, but {obstacle}");
         Condition::MigrationPending.found(cause, obstacle.remedy())
     });
-    let text = (finding.as_ref()).map(|found| format!("{}; {}", found.cause, found.next_step));
-    *locked(&core.extensions.get::<LastObstacle>().0) = text;
     core.health.post("the store's version", finding);
     match obstacle {
         Some(Obstacle::Backup(_) | Obstacle::Failed(_)) => RETRY,
@@ -201,13 +193,18 @@ fn report(core: &Core, obstacle: Option<Obstacle>) -> Next {
     }
 }
 
+/// Returns the cause and remedy of `migration_pending`, for the operator who unseals.
+fn describe_wait(core: &Core) -> String {
+    let mut findings = core.health.findings().into_iter();
+    match findings.find(|found| found.condition == Condition::MigrationPending) {
+        Some(found) => format!("{}; {}", found.cause, found.next_step),
+        None => "the store is being migrated".to_owned(),
+    }
+}
+
 /// Replaces the backup of an earlier attempt, because the earlier program may have run since.
 async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
-    let kind = match core.hooks() {
-        Some(_) => Kind::Dev,
-        None => Kind::Server,
-    };
-    let source = Source::unlinked(data.to_owned(), kind, core.env.clock.now());
+    let source = Source::unlinked(core, data.to_owned());
     let data = data.to_owned();
     let write = move |file: &mut _| source.write(file).map_err(io::Error::other::<NotMade>);
     let writing = strongroom_workers::spawn_blocking(move || {
