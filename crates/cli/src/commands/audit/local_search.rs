@@ -31,7 +31,7 @@ const SEEN_MAX: usize = 1 << 20;
 const REPLACED: &str =
     "The server replaced its audit log during the search, so events may be missing; search again.";
 
-/// What the copies of other logs lack.
+/// The gaps in the copies of other logs.
 #[derive(Default)]
 struct Shortfalls {
     coverage: Coverage,
