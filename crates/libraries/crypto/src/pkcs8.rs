@@ -10,10 +10,12 @@ use crate::cipher::{Cipher, Direction, Mode};
 use crate::der::{self, NotDer, Reader};
 use crate::ec::EC_PUBLIC_KEY;
 use crate::ffi::pkey::{Algorithm, PKey};
-use crate::{or_abort, padding};
+use crate::{Unauthentic, or_abort, padding};
 
 /// The work factor of PBKDF2 (OWASP Password Storage Cheat Sheet, for HMAC-SHA-256).
 const ITERATIONS: NonZeroU32 = NonZeroU32::MIN.saturating_add(600_000 - 1);
+/// The highest work factor that is accepted, which takes a few seconds.
+const ITERATIONS_MAX: u32 = 10_000_000;
 
 // Object identifiers as elements (RFC 8017 §A.1; RFC 8018 §A.2, §A.4, §B.1.2, §B.2.5).
 const RSA_ENCRYPTION: &[u8] = &[6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1];
@@ -94,6 +96,62 @@ pub fn encrypt(info: &[u8], passphrase: &[u8], salt: &[u8; 16], iv: &[u8; 16]) -
         &der::sequence(&[PBES2, &parameters]),
         &octets(encrypted.expose()),
     ])
+}
+
+/// Returns the PrivateKeyInfo in a DER EncryptedPrivateKeyInfo with the algorithms of [`encrypt`],
+/// which are also the defaults of OpenSSL.
+///
+/// # Errors
+/// [`Unauthentic`] for a wrong passphrase, other algorithms or a damaged key.
+pub fn decrypt(encrypted: &[u8], passphrase: &[u8]) -> Result<Secret<Vec<u8>>, Unauthentic> {
+    let parts = Encrypted::read(encrypted).ok_or(Unauthentic)?;
+    let mut key = Secret::<[u8; 32]>::zeroed();
+    let (algorithm, iterations) = (pbkdf2::PBKDF2_HMAC_SHA256, parts.iterations);
+    pbkdf2::derive(
+        algorithm,
+        iterations,
+        parts.salt,
+        passphrase,
+        key.expose_mut(),
+    );
+    let padded = Cipher::new(Mode::Cbc, Direction::Decrypt, key.expose(), parts.iv)
+        .and_then(|mut cipher| cipher.update(parts.ciphertext));
+    let info = padding::unpad(padded.map_err(|_| Unauthentic)?).map_err(|_| Unauthentic)?;
+    // One wrong passphrase in 256 yields valid padding.
+    der::read_one(der::SEQUENCE, info.expose()).map_err(|_| Unauthentic)?;
+    Ok(info)
+}
+
+/// The variable parts of an EncryptedPrivateKeyInfo.
+struct Encrypted<'d> {
+    salt: &'d [u8],
+    iterations: NonZeroU32,
+    iv: &'d [u8],
+    ciphertext: &'d [u8],
+}
+
+impl<'d> Encrypted<'d> {
+    fn read(encrypted: &'d [u8]) -> Option<Self> {
+        let parameters = |reader: &mut Reader<'d>, algorithm: &[u8]| -> Option<&'d [u8]> {
+            reader.read(der::SEQUENCE).ok()?.strip_prefix(algorithm)
+        };
+        let fields = |sequence: &'d [u8]| der::read_one(der::SEQUENCE, sequence).map(Reader::new);
+        let mut info = fields(encrypted).ok()?;
+        let mut scheme = fields(parameters(&mut info, PBES2)?).ok()?;
+        let mut derivation = fields(parameters(&mut scheme, PBKDF2)?).ok()?;
+        let salt = derivation.read(der::OCTET_STRING).ok()?;
+        let digits = derivation.read(der::INTEGER).ok()?;
+        let iterations = digits.iter().try_fold(0_u32, |number, digit| {
+            number.checked_mul(256)?.checked_add(u32::from(*digit))
+        });
+        parameters(&mut derivation, HMAC_SHA_256)?;
+        Some(Self {
+            salt,
+            iterations: NonZeroU32::new(iterations.filter(|count| *count <= ITERATIONS_MAX)?)?,
+            iv: der::read_one(der::OCTET_STRING, parameters(&mut scheme, AES_256_CBC)?).ok()?,
+            ciphertext: info.read(der::OCTET_STRING).ok()?,
+        })
+    }
 }
 
 fn private_key_info(algorithm: &[&[u8]], key: &[u8]) -> Secret<Vec<u8>> {
