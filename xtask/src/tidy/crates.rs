@@ -12,6 +12,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("strongroom-crypto", &["base"]),
     ("strongroom-policy", &["base"]),
     ("strongroom-aws", &["base", "crypto", "policy"]),
+    ("strongroom-approval", &["base", "crypto"]),
     ("strongroom-attestation", &["base", "crypto"]),
     ("strongroom-pki", &["base", "crypto", "aws"]),
     ("strongroom-audit", &["base", "crypto", "aws"]),
@@ -50,7 +51,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     (
         "strongroom-hsm",
-        &["base", "crypto", "key-protocol", "key-process"],
+        &["base", "crypto", "approval", "key-protocol", "key-process"],
     ),
     ("strongroom-hsm-client", &["base", "crypto", "key-protocol"]),
     (
@@ -85,6 +86,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "audit",
             "http-client",
             "envelope",
+            "approval",
             "cli-common",
             "credentials",
         ],
@@ -98,6 +100,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "http-client",
             "key-protocol",
             "hsm-client",
+            "approval",
             "commands",
             "cli-common",
             "credentials",
@@ -121,6 +124,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 
 /// The libraries of the core, the services and the server. None of them holds plaintext keys.
 const SERVER_LIBRARIES: &[&str] = &[
+    "approval",
     "attestation",
     "audit",
     "aws",
