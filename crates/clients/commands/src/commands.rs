@@ -2,6 +2,8 @@
 
 mod access_control;
 pub mod alias;
+mod approve;
+mod approver;
 pub mod audit;
 mod ca;
 mod completions;
@@ -165,6 +167,15 @@ pub enum Command {
         "strongroom access --unused 90d",
     ]))]
     Access(access_control::access::Arguments),
+    /// Read a request for approval, and sign it
+    ///
+    /// The command shows the exact text that you sign, and adds your signature to the file. It needs
+    /// no connection and no credentials. It also signs the token files of AWS's CloudHSM CLI.
+    #[command(after_help = help::examples(&["strongroom approve delete.request"]))]
+    Approve(approve::Arguments),
+    /// Create the key with which you approve requests
+    #[command(after_help = help::examples(&["strongroom approver new-key"]))]
+    Approver(approver::Arguments),
     /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[
         r#"strongroom ca create "Example Root CA" --crl-host pki.example.com:4605"#,
@@ -229,6 +240,8 @@ impl Command {
             Self::Allow(arguments) => access_control::change::allow(arguments),
             Self::Revoke(arguments) => access_control::change::revoke(arguments),
             Self::Access(arguments) => access_control::access::run(arguments),
+            Self::Approve(arguments) => approve::run(arguments),
+            Self::Approver(arguments) => approver::run(arguments),
             Self::Ca(arguments) => ca::run(arguments),
             Self::Report(arguments) => report::run(arguments),
             Self::VaultPlan(arguments) => vault_plan::run(arguments),

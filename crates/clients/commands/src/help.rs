@@ -28,7 +28,9 @@ pub const GROUPS: [(&str, &[&str]); 8] = [
     ),
     (
         "Give access",
-        &["user", "group", "role", "allow", "revoke", "access"],
+        &[
+            "user", "group", "role", "allow", "revoke", "access", "approve", "approver",
+        ],
     ),
     ("Certificates, disks and HSMs", &["ca", "disk", "cloudhsm"]),
     ("Audit", &["explain", "audit", "report", "usage"]),

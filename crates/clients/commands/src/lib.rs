@@ -4,6 +4,7 @@
 #![expect(missing_docs, reason = "public only to this workspace")]
 
 pub mod api_client;
+pub mod approver_key;
 pub mod commands;
 pub mod confirmation;
 pub mod envelope;

@@ -22,7 +22,8 @@ pub(crate) use process::{
 #[cfg(windows)]
 pub(crate) use process::{exit_with, hold_signals, supervise};
 pub(crate) use strongroom_credentials::platform::{
-    cache_folder, command, create_private_folder, is_private, split_command_line,
+    cache_folder, command, configuration_folder, create_private_folder, is_private,
+    split_command_line,
 };
 #[cfg(unix)]
 pub(crate) use supervision::{exit_with, hold_signals, supervise};

@@ -11,8 +11,8 @@ use std::path::Path;
 use strongroom_base::durable::{Draft, PRIVATE_MODE};
 
 pub use system::{
-    cache_folder, command, create_private_folder, is_private, is_write_protected,
-    split_command_line,
+    cache_folder, command, configuration_folder, create_private_folder, is_private,
+    is_write_protected, split_command_line,
 };
 
 /// Begins a file that only this user can read.

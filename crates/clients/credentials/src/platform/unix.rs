@@ -10,15 +10,13 @@ use std::process::Command;
 use crate::BoxError;
 
 /// Returns the folder of the saved login.
-/// The XDG Base Directory Specification ignores relative paths.
 pub fn cache_folder() -> Result<PathBuf, BoxError> {
-    let absolute = |name: &str| {
-        let path = std::env::var_os(name).map(PathBuf::from);
-        path.filter(|path| path.is_absolute())
-    };
-    let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
-    let cache = cache.ok_or("set HOME or XDG_CACHE_HOME to an absolute path")?;
-    Ok(cache.join("strongroom"))
+    base_folder("XDG_CACHE_HOME", ".cache")
+}
+
+/// Returns the folder of the approver's key.
+pub fn configuration_folder() -> Result<PathBuf, BoxError> {
+    base_folder("XDG_CONFIG_HOME", ".config")
 }
 
 /// Creates a folder within the user's own, and any missing parents.
@@ -44,6 +42,17 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
 /// Splits a configured command into words, unless a quote is not closed.
 pub fn split_command_line(line: &str) -> Option<Vec<String>> {
     shlex::split(line)
+}
+
+/// The XDG Base Directory Specification ignores relative paths.
+fn base_folder(variable: &str, in_home: &str) -> Result<PathBuf, BoxError> {
+    let absolute = |name: &str| {
+        let path = std::env::var_os(name).map(PathBuf::from);
+        path.filter(|path| path.is_absolute())
+    };
+    let base = absolute(variable).or_else(|| Some(absolute("HOME")?.join(in_home)));
+    let base = base.ok_or_else(|| format!("set HOME or {variable} to an absolute path"))?;
+    Ok(base.join("strongroom"))
 }
 
 fn is_own_without(file: &File, permissions: u32) -> io::Result<bool> {

@@ -24,6 +24,11 @@ pub fn cache_folder() -> Result<PathBuf, BoxError> {
     Ok(local.join("strongroom"))
 }
 
+/// Returns the folder of the approver's key, which must not roam either.
+pub fn configuration_folder() -> Result<PathBuf, BoxError> {
+    cache_folder()
+}
+
 /// Creates a folder that only this user can use, and any missing parents.
 pub fn create_private_folder(path: &Path) -> io::Result<()> {
     fs::create_dir_all(folder_of(path))?;
