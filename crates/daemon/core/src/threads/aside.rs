@@ -1,5 +1,6 @@
 //! Moves long reads to a separate thread, so that short requests never wait behind another client's
-//! list. On that thread, too, the work yields after each of its parts.
+//! list call. Long work is split into short parts. It yields after each part, so that it does not
+//! block the other long work on that thread either.
 
 use std::cell::{Cell, OnceCell};
 
@@ -34,7 +35,8 @@ pub(super) fn elsewhere() -> Option<Handle> {
     ELSEWHERE.with(|known| known.get().cloned())
 }
 
-/// Returns the runtime for long work, if the task just polled has asked to move since [`stay`].
+/// Returns the runtime for long work, if the task that was just polled has asked to move there
+/// since the last call of [`stay`].
 pub(super) fn wanted() -> Option<Handle> {
     IS_WANTED.take().then(elsewhere).flatten()
 }
@@ -68,7 +70,7 @@ pub async fn aside() {
     {
         scope::hold(turn);
     }
-    // Meanwhile new calls reach the queue, and background jobs run.
+    // Yield, so that new calls can join the queue and background jobs can run before the next part.
     scope::waiting_for(Wait::Yield, tokio::task::yield_now()).await;
 }
 

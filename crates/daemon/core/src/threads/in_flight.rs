@@ -1,4 +1,5 @@
-//! Waits for work that is under way. Unlike the writer of a lock, the waiter delays no new work.
+//! Waits for the work that is already running. Unlike a writer that waits for a read-write lock,
+//! the waiter does not delay work that begins later.
 
 use std::collections::BTreeSet;
 

@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::task::Poll;
 
-/// Returns the outputs of `futures` in their order. Each wake-up polls all that are unfinished.
+/// Returns the outputs of `futures` in their order. Each wake-up polls every unfinished future.
 pub fn join_all<F: Future>(
     futures: impl Iterator<Item = F>,
 ) -> impl Future<Output = Vec<F::Output>> {

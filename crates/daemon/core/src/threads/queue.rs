@@ -1,9 +1,13 @@
 //! The queue in front of every resource that accounts share (docs/design/fairness.md).
 //!
-//! It lets a few turns at a time through to the resource, and gives the next one to the party that
-//! has used the least. Waiting is cancel-safe.
+//! A *turn* is one call's use of the resource. A [`Party`] is the owner of a fair share, usually an
+//! account. The queue lets a limited number of turns run at once, and gives the next turn to the
+//! party that has used the resource least. While accounts compete, the queue *narrows*: it lowers
+//! that number, which shortens waits. Waiting is cancel-safe.
 //!
-//! No caller owns a turn at a shared resource, so none can carry it into a wait for something else.
+//! A turn at a shared resource is never returned to the caller: the queue or the call's [`scope`]
+//! keeps it. A caller therefore cannot hold the turn, and block other parties, while it waits for
+//! something else.
 
 pub mod body;
 mod resource;
@@ -28,17 +32,18 @@ pub use resource::{Counters, Resource, SLOW_WAIT_MAX, WAIT_MAX};
 pub use shares::Party;
 use shares::{Capacity, Shares};
 
-/// The most calls of one party in one queue. Further ones are refused at once.
+/// The maximum number of calls of one party in one queue. Further calls are refused at once.
 pub const BACKLOG_MAX: usize = 4096;
-/// How long a queue uses its `narrow` limit after an idle party has arrived behind a busy one.
+/// How long a queue uses its `narrow` limit after a party without calls in the queue has arrived
+/// and found a busy competitor there.
 const NARROW_TIME: Duration = Duration::from_secs(5);
 
 /// A fair queue. Clones refer to the same queue.
 #[derive(Clone)]
 pub struct Queue(Arc<Inner>);
 
-/// Limits the concurrent calls of each party. Parties share no slots, so a call may wait for
-/// anything while it holds a [`Place`].
+/// Limits the concurrent calls of each party. Each party has its own slots, so a call that holds a
+/// [`Place`] blocks no other party, and may wait for anything.
 pub(crate) struct PartyLimit(Queue);
 
 /// A place within a [`PartyLimit`], until it is dropped.
@@ -50,15 +55,16 @@ pub(crate) struct Place {
 pub(super) struct QueueTurn {
     queue: Queue,
     party: Party,
-    /// Set until the turn is known to have started.
+    /// The turn's ticket in the waiting line. It is cleared once the call has seen its turn start.
     ticket: Option<u64>,
-    /// When the wait began, and afterwards when the turn did.
+    /// When the wait began or, once the turn has started, when the turn began.
     since: Instant,
     is_measured: bool,
     has_waited: bool,
 }
 
-/// The call gets no turn, because of its party's backlog or because its client has gone.
+/// The call gets no turn, because its party has too many calls in the queue or because its client
+/// has disconnected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Throttled;
 
@@ -68,7 +74,7 @@ struct Inner {
     resource: Resource,
     limits: Limits,
     created: Instant,
-    /// In microseconds since `created`.
+    /// When the `narrow` limit ends, in microseconds since `created`.
     narrow_until: Arc<AtomicU64>,
     shares: Mutex<Shares>,
 }
@@ -85,7 +91,8 @@ impl Queue {
         }))
     }
 
-    /// Creates another queue that narrows together with this one.
+    /// Creates another queue for the same resource. Whenever either queue narrows, so does the
+    /// other.
     pub(crate) fn sibling(&self) -> Self {
         Self(Arc::new(Inner {
             narrow_until: Arc::clone(&self.0.narrow_until),
@@ -94,8 +101,9 @@ impl Queue {
         }))
     }
 
-    /// Waits for a turn and hands it to the call's [`scope`], so the work must be the next thing
-    /// awaited. Returns whether the call had to wait, in which case records may have changed.
+    /// Waits for a turn and hands it to the call's [`scope`]. The scope ends the turn as soon as
+    /// the call waits for anything but this resource, so await the work on the resource next.
+    /// Returns whether the call had to wait, in which case records may have changed.
     ///
     /// Without a `cost`, the party is charged for the duration of the turn.
     pub async fn wait(&self, cost: Option<Duration>) -> Result<bool, Throttled> {
@@ -105,7 +113,8 @@ impl Queue {
         Ok(has_waited)
     }
 
-    /// Runs one `exchange` with the resource in a turn. Only the resource's client calls this.
+    /// Runs `exchange`, one request to the resource, in a turn. Only the code that talks to the
+    /// resource calls this, so that `exchange` waits for nothing else.
     pub async fn run<F: Future>(&self, exchange: F) -> Result<F::Output, Throttled> {
         let _turn = self.turn_of(scope::party(), None).await?;
         Ok(exchange.await)
@@ -117,7 +126,8 @@ impl Queue {
         exchange.await
     }
 
-    /// Runs `work` on a thread in a turn of `party`, which lasts even if the caller goes away.
+    /// Runs `work` on a blocking thread in a turn of `party`. The turn lasts until `work` ends,
+    /// even if the returned future is dropped.
     pub async fn run_blocking<T: Send + 'static>(
         &self,
         party: Party,
@@ -154,7 +164,8 @@ impl Queue {
         Some(turn)
     }
 
-    /// Returns a turn that may have to wait, and the number of the party's earlier calls.
+    /// Joins the queue. Returns a turn that may not have started yet, and the number of calls that
+    /// the party already had in the queue.
     fn enter(&self, party: Party, cost: Option<Duration>) -> (QueueTurn, usize) {
         let (inner, now) = (&*self.0, Instant::now());
         let mut shares = locked(&inner.shares);
@@ -207,7 +218,8 @@ impl Inner {
             true => self.limits.narrow,
             false => self.limits.wide,
         };
-        // Turns that started while the queue was wide must not use up the reserve.
+        // Just after the queue has narrowed, up to `wide` turns are still running. Enlarge the
+        // reserve by the difference, so that those turns do not use it up.
         let reserve = match self.limits.reserve {
             0 => 0,
             reserve => reserve + self.limits.wide - slots,
@@ -230,7 +242,8 @@ impl QueueTurn {
         let may_refuse = may_refuse(self.party);
         let may_drop = may_refuse && !self.party.is_urgent();
         let starting = self.start(move || may_drop && is_abandoned());
-        // INVARIANT: a call is throttled only if its own party's calls would fill every slot.
+        // INVARIANT: a call is throttled only if its own party's calls would fill every slot of the
+        // narrowed queue.
         let is_started = if !may_refuse || backlog < limits.narrow {
             Some(starting.await)
         } else if backlog < BACKLOG_MAX {
@@ -290,7 +303,8 @@ impl Drop for QueueTurn {
         let mut shares = locked(&self.queue.0.shares);
         shares.leave(self.party, ticket, measured);
         let wakers = shares.dispatch(self.queue.0.capacity(now));
-        // Waking a task of a stopped runtime drops it, and with it other turns.
+        // Unlock before waking. Waking a task of a stopped runtime drops the task and its turns,
+        // and dropping a turn takes this lock.
         drop(shares);
         wakers.into_iter().for_each(Waker::wake);
     }

@@ -1,7 +1,9 @@
-//! The party that the current task works for, and its turn on a thread or in the key process.
+//! The [`Party`] that the current task works for, and the *turn* that the task holds: its use of a
+//! worker thread, the thread for long reads or the key process, as granted by a fair queue.
 //!
-//! A call has one such turn, which ends when the call waits for anything but the turn's resource. A
-//! call that waits for a lock, a queue, a disk or another machine therefore blocks no other call.
+//! A call holds at most one turn here. The turn ends when the call waits for anything but the
+//! turn's resource. A call that waits for a lock, a queue, a disk or another machine therefore
+//! blocks no other call.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -28,7 +30,7 @@ pub(crate) enum Wait {
     KeyProcess,
     /// A write to the audit log, without a sync.
     AuditWrite,
-    /// One round of the tasks on the thread for long reads.
+    /// A yield that lets the other tasks on the thread for long reads run once.
     Yield,
 }
 
@@ -43,7 +45,7 @@ impl Wait {
     }
 }
 
-/// Runs `work` for `party`. It is pinned by the caller, so that its future is not stored twice.
+/// Runs `work` for `party`. The caller pins `work`, so that the future is not stored twice.
 pub async fn run<F: Future>(party: Party, mut work: Pin<&mut F>) -> F::Output {
     let scope = Scope {
         party,
@@ -65,7 +67,8 @@ pub fn party() -> Party {
     SCOPE.try_with(|scope| scope.party).unwrap_or(Party::Server)
 }
 
-/// Holds `turn` until the call waits, enters a queue or ends. Outside a call it ends at once.
+/// Holds `turn` until the call waits for something other than the turn's resource, enters a queue
+/// or ends. Outside a call, the turn ends at once.
 pub(super) fn hold(turn: QueueTurn) {
     drop(SCOPE.try_with(|scope| scope.turn.replace(Some(turn))));
 }
@@ -98,7 +101,8 @@ pub(crate) fn note_commit() {
     let _ = SCOPE.try_with(|scope| scope.has_committed.set(true));
 }
 
-/// Notes that the call may have ended access with a commit that the journal lacks.
+/// Notes that the call has made a commit that may revoke access, and that the backup journal does
+/// not contain yet.
 pub(crate) fn note_revocation() {
     let _ = SCOPE.try_with(|scope| scope.has_revoked.set(true));
 }

@@ -1,5 +1,6 @@
-//! Reports to a request's listener that the request has revoked access without a copy in the backup
-//! journal. The request still succeeds, so that an emergency script does not stop half-way.
+//! Reports to the listener that received a request that the request has revoked access, and that
+//! the revocation could not be copied to the backup journal. The request still succeeds, so that an
+//! emergency script does not stop half-way.
 
 use std::cell::Cell;
 use std::pin::Pin;

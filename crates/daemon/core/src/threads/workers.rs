@@ -17,7 +17,7 @@ pub const WORKERS_MAX: usize = CHANNELS_MAX - 1;
 
 /// The worker threads and the thread for long reads. Dropping this cancels their tasks.
 pub struct Threads {
-    // Dropped first, because the workers may still hand tasks to the other thread.
+    // Dropped first, because the workers may still hand tasks to the thread for long reads.
     workers: strongroom_workers::Threads,
     _beside: Thread,
 }

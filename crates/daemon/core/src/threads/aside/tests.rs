@@ -37,7 +37,8 @@ fn other_work_stays_where_it_is() {
     let threads = Threads::for_processors().unwrap();
     let (say, hear) = mpsc::channel();
     threads.workers().spawn(async move {
-        // What nobody carries elsewhere asks in vain, and what comes after it is not moved for that.
+        // Outside a `RunToCompletion`, the request to move has no effect. It must not move the next
+        // `RunToCompletion` on this thread either.
         aside().await;
         let next = RunToCompletion::new(async {
             tokio::task::yield_now().await;

@@ -13,7 +13,7 @@ use strongroom_workers::budget::{Budget, Reservation};
 
 use super::{Party, Resource, Throttled};
 
-/// A smaller body is not counted, because the rest of its request is larger.
+/// A body up to this size is not counted, because the other memory of its request exceeds it.
 pub const UNCOUNTED_BYTES_MAX: usize = 4 << 10;
 
 tokio::task_local! {
@@ -36,7 +36,8 @@ pub struct BodyMemory {
 }
 
 impl BodyMemory {
-    /// Keeps the listener's `room` until the `bytes` are counted in `budget`.
+    /// Creates the memory of a body of `bytes`. The listener's reservation `room` is kept until
+    /// those bytes are charged to a party in `budget`.
     pub fn new(room: impl Send + 'static, bytes: usize, budget: &Arc<BodyBudget>) -> Self {
         Self {
             room: Some(Box::new(room)),
@@ -80,12 +81,14 @@ pub fn holding<F: Future>(memory: BodyMemory, work: F) -> impl Future<Output = F
 
 /// Adds the size of the body's expanded or parsed form, which the next [`assign`] charges.
 ///
-/// Do not await anything before that call, or after it has failed: nothing else limits this memory.
+/// Until `assign` has succeeded, no limit covers this memory. Therefore await nothing between this
+/// call and `assign`, or after `assign` has failed.
 pub fn grow(bytes: usize) {
     let _ = BODY.try_with(|memory| memory.borrow_mut().unowned_bytes += bytes);
 }
 
-/// Charges a parsed body that contains its own signature to no party, until the next [`assign`].
+/// Charges the `bytes` of a parsed body to the owner `None`, until the next [`assign`]. This is for
+/// a body that contains its own signature, so that its sender is unknown when it is parsed.
 pub fn hold_unverified(bytes: usize) -> Result<(), Throttled> {
     BODY.try_with(|memory| memory.borrow_mut().hold_unverified(bytes))
         .unwrap_or(Ok(()))

@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use strongroom_key_protocol::frame::CHANNELS_MAX;
 
-/// How long a call may wait behind others of its account.
+/// How long a call may wait behind other calls of its account.
 pub const WAIT_MAX: Duration = Duration::from_secs(10);
-/// The same for work that takes seconds. The AWS SDKs wait 60 seconds for a response.
+/// As [`WAIT_MAX`], for work that takes seconds. It stays below the 60 seconds that the AWS SDKs
+/// wait for a response.
 pub const SLOW_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A resource that accounts share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
-    /// Calls on one worker thread, with its lane of the key process.
+    /// Calls on one worker thread, including their use of that thread's socket to the key process.
     Workers,
     /// RSA and ML-DSA private-key operations, in the pool of the key process.
     PrivateKeys,
@@ -43,15 +44,17 @@ pub enum Resource {
     XksRequests,
 }
 
-/// The totals of all queues of one resource in this process. Only calls that wait change them.
+/// The totals of all queues of one resource in this process. A call that gets its turn at once
+/// changes none of them.
 pub struct Counters {
     /// The calls that wait now.
     pub waiting: AtomicUsize,
     /// The waits that have ended.
     pub waits: AtomicU64,
-    /// Their total duration.
+    /// The total duration of those waits.
     pub wait_micros: AtomicU64,
-    /// The calls that were refused because of their account's backlog.
+    /// The calls that were refused because their account had too many calls in the queue or, for
+    /// [`Resource::Workers`], because their body exceeded the memory budget.
     pub throttled: AtomicU64,
     /// The calls that were dropped because their client had gone.
     pub abandoned: AtomicU64,
@@ -90,7 +93,7 @@ impl Resource {
         Self::XksRequests,
     ];
 
-    /// Returns the value of the label `queue`.
+    /// Returns the value of the label `queue` in the metrics.
     pub fn label(self) -> &'static str {
         match self {
             Self::Workers => "workers",
@@ -110,7 +113,6 @@ impl Resource {
         }
     }
 
-    /// Returns its counters.
     pub fn counters(self) -> &'static Counters {
         static COUNTERS: [Counters; Resource::ALL.len()] =
             [const { Counters::new() }; Resource::ALL.len()];

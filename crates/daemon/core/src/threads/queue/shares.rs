@@ -1,4 +1,5 @@
-//! The order of a queue: start-time fair queueing over parties. It reads no clock and takes no lock.
+//! Decides which waiting call gets the next turn, by start-time fair queueing over parties. It
+//! reads no clock and takes no lock.
 
 use std::collections::VecDeque;
 use std::task::Waker;
@@ -6,10 +7,10 @@ use std::time::Duration;
 
 use strongroom_base::id::AccountId;
 
-/// In a queue with more parties, those without calls are forgotten together with their usage.
+/// Once a queue has this many parties, it forgets the parties that have no calls, and their usage.
 const REMEMBERED_MAX: usize = 256;
 
-/// The owner of a share.
+/// The owner of a fair share of each resource. A queue balances the usage of its parties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Party {
     /// The ordinary calls of an account.
@@ -35,8 +36,9 @@ pub(super) struct Capacity {
 #[derive(Default)]
 pub(super) struct Shares {
     shares: Vec<Share>,
-    /// The virtual time: the usage of the party that was last due. An idle party's usage is raised
-    /// to it, so that the party cannot save up credit.
+    /// The virtual time: the usage of the party that was next in line when a turn last started. An
+    /// idle party's usage is raised to this value when it returns, so that the party cannot save up
+    /// credit.
     clock: Duration,
     /// The turns that occupy a slot or the reserve.
     running: usize,
@@ -59,7 +61,8 @@ struct Waiter {
 }
 
 impl Party {
-    /// Returns whether one turn of the party starts at once, however full the queue is.
+    /// Returns whether the party's next turn starts at once, however full the queue is, provided
+    /// that the party has no running turn.
     pub(super) fn is_urgent(self) -> bool {
         matches!(self, Self::Revocations(_) | Self::Server)
     }
@@ -76,7 +79,8 @@ impl Party {
 }
 
 impl Capacity {
-    /// Returns whether a slot is free for `share` while `running` turns occupy one.
+    /// Returns whether a slot is free for `share`. `running` is the number of slots that all
+    /// parties occupy.
     fn has_slot(self, share: &Share, running: usize) -> bool {
         match self.is_per_party {
             true => share.running < self.slots,
@@ -117,7 +121,8 @@ impl Shares {
         shares.any(|share| share.calls() > calls && share.party.competes_with(party))
     }
 
-    /// Starts a turn if one is free and no call waits. Otherwise returns a ticket to wait with.
+    /// Starts a turn if a slot is free and no call waits. Otherwise returns a ticket, which
+    /// identifies the call while it waits.
     pub(super) fn enter(
         &mut self,
         party: Party,
@@ -148,14 +153,15 @@ impl Shares {
         Some(self.last_ticket)
     }
 
-    /// Returns the slot for the ticket's waker, if the ticket is still waiting.
+    /// Returns the place that holds the ticket's waker, if the ticket is still waiting.
     pub(super) fn waker(&mut self, party: Party, ticket: u64) -> Option<&mut Option<Waker>> {
         let share = self.share(party)?;
         let position = share.position(ticket)?;
         Some(&mut share.waiters.get_mut(position)?.waker)
     }
 
-    /// Withdraws a ticket that still waits, or else ends a turn and charges `measured` for it.
+    /// Withdraws `ticket` if it is still waiting. Otherwise ends one turn of `party`, and charges
+    /// the party `measured` for it.
     pub(super) fn leave(&mut self, party: Party, ticket: Option<u64>, measured: Duration) {
         let Some(share) = self.share(party) else {
             return;
@@ -193,7 +199,9 @@ impl Shares {
         let has_reserve = self.running < capacity.slots + capacity.reserve;
         let may_start = |share: &&mut Share| {
             share.waiters.front().is_some_and(|waiter| {
-                // A measured turn is charged only when it ends, so until then usage is not comparable.
+                // Only the party with the least usage may take a turn from the reserve. A turn
+                // without a fixed cost is exempt: such turns are charged only when they end, so the
+                // usages of their parties cannot be compared yet.
                 let is_due = waiter.cost.is_none() || share.used == of_active;
                 capacity.has_slot(share, running)
                     || share.passes()

@@ -32,7 +32,8 @@ fn take_all(queue: &Queue, party: Party) -> Vec<QueueTurn> {
     turns.take_while(|turn| !turn.has_waited).collect()
 }
 
-/// Starts callers that repeat work of `millis`. Returns the total time that they have worked.
+/// Starts `callers` tasks that each take turns of `millis` milliseconds in a loop. Returns the
+/// running total of the time that they have worked.
 fn load(
     queue: &Queue,
     party: Party,
