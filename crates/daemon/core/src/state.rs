@@ -49,9 +49,9 @@ pub struct State {
     pub services: Arc<[String]>,
     /// All records.
     pub records: Repository,
-    /// The records that only this server has, if it is or was a node, or has had a journal.
+    /// The records that are neither shared with other nodes nor journaled. Set only if this server
+    /// is or was a node of a cluster, or has had a journal.
     local: OnceLock<Repository>,
-    /// The key process.
     pub key_process: KeyProcess,
     /// The server's counters.
     pub metrics: Arc<Metrics>,
@@ -61,9 +61,9 @@ pub struct State {
     /// Serializes the writers of the record of domain time.
     recording_time: tokio::sync::Mutex<()>,
     making_tokens: InFlight,
-    /// Serializes the writers of the hold.
+    /// Serializes the writers of the record that puts the server on [`hold`].
     storing_hold: tokio::sync::Mutex<()>,
-    /// Serializes the writers of the marks of ended sessions.
+    /// Serializes the writers of the records that revoke sessions.
     pub(crate) ending_sessions: tokio::sync::Mutex<()>,
 }
 
@@ -97,8 +97,8 @@ impl State {
         }
     }
 
-    /// Creates the state over `store`, which holds the records that remain after a reset. Domain
-    /// time continues.
+    /// Creates the state after a reset of a development server, which deletes the data of all
+    /// accounts. `store` holds the records that remain. Domain time continues.
     pub(crate) fn begin_again(&self, store: SealedStore) -> Self {
         Self {
             env: self.env.clone(),
@@ -117,17 +117,19 @@ impl State {
         }
     }
 
-    /// Keeps the records that no other node needs in `store` from now on.
+    /// From now on, uses `store` for the local records: the records that no other node needs.
     pub fn keep_locally(&self, store: SealedStore) {
         (self.local).get_or_init(|| Repository::new(store, &self.metrics));
     }
 
-    /// Returns where the server's own metrics are kept.
+    /// Returns the local records, or the main records if there is no local store. The server's own
+    /// metrics are kept there.
     pub fn local_records(&self) -> &Repository {
         self.local.get().unwrap_or(&self.records)
     }
 
-    /// Returns where custom metrics are kept. A single server backs them up.
+    /// Returns the repository for custom metrics. A node keeps them locally. A single server keeps
+    /// them in its main records, so that backups include them.
     pub(crate) fn custom_metric_records(&self) -> &Repository {
         match self.nodes() {
             Some(_) => self.local_records(),
@@ -135,7 +137,8 @@ impl State {
         }
     }
 
-    /// Returns the main records if there are local ones too. Both can hold metrics.
+    /// Returns the main records if there is also a local store. The main records can then still
+    /// hold metrics, such as those from before the local store existed.
     pub fn earlier_records(&self) -> Option<&Repository> {
         self.local.get().map(|_| &self.records)
     }
@@ -160,7 +163,8 @@ impl State {
         self.may(Activity::Serve).then(|| self.lead())?
     }
 
-    /// Returns whether the records are known to be current: always, except on a node without a lease.
+    /// Returns whether the records are known to be current. That is false only on a node whose
+    /// lease has ended, because the leader then commits without waiting for the node.
     pub fn is_current(&self) -> bool {
         self.nodes().is_none_or(|nodes| nodes.check_lease())
     }
@@ -179,8 +183,9 @@ impl State {
         }
     }
 
-    /// Returns a guard to hold while a key token is created and committed, so that
-    /// [`State::wait_for_tokens`] waits for it.
+    /// Returns a guard to hold while a key token (a key encrypted under a domain key) is created
+    /// and committed. A rotation of the domain key waits for these guards with
+    /// [`State::wait_for_tokens`], so that it misses no token.
     pub fn making_token(&self) -> Entry<'_> {
         self.making_tokens.enter()
     }
@@ -198,14 +203,18 @@ impl State {
 
     /// Returns the later of domain time and the wall clock.
     ///
-    /// Guaranteed periods start from this time, so that a clock that is held or was set back cannot
-    /// shorten them.
+    /// Guaranteed periods, such as the waiting period before a deletion, start from this time. They
+    /// are therefore not shortened if domain time lags behind or the wall clock was set back.
     pub fn later_time(&self) -> UnixMillis {
         self.domain_time().max(self.env.clock.now())
     }
 
-    /// Returns whether another node may still serve without a record's change at `changed`. The
-    /// date keeps a failed node from delaying records that were merely loaded into a cache again.
+    /// Returns whether another node may still be serving an older version of a record that last
+    /// changed at `changed`.
+    ///
+    /// `propagation` starts as incomplete whenever the record is loaded into a cache, even if its
+    /// change is old. Checking the date as well keeps readers of such a record from waiting for a
+    /// node that has failed.
     pub fn may_nodes_lack(&self, propagation: &Propagation, changed: UnixMillis) -> bool {
         self.nodes().is_some()
             && !propagation.is_complete()
@@ -217,12 +226,13 @@ impl State {
         self.domain_clock().move_to(time);
     }
 
-    /// Returns whether timers are held because the wall clock is too far ahead.
+    /// Returns whether domain time, and with it the timers, is held back because the wall clock is
+    /// too far ahead.
     pub fn is_time_held(&self) -> bool {
         self.domain_clock().is_held()
     }
 
-    /// Sets domain time to what the leader has just recorded.
+    /// Sets domain time to the value that the leader has just recorded.
     pub fn follow_domain_time(&self) {
         if let Ok(Some(stored)) = self.records.clock() {
             let now = self.env.clock.monotonic();
@@ -230,7 +240,8 @@ impl State {
         }
     }
 
-    /// Continues domain time, as at a start, from a record that may be old.
+    /// Reloads domain time from its record, which may be old. The rules for a start of the server
+    /// apply.
     pub fn reload_domain_time(&self) {
         *self.domain_clock() = read_domain_time(&self.records, &self.env);
     }
@@ -239,7 +250,8 @@ impl State {
     pub(crate) async fn record_domain_time(&self) -> Result<(), Failure> {
         let _recording = self.recording_time.lock().await;
         match self.record_domain_time_once().await {
-            // A cancelled writer releases the lock before its commit ends.
+            // A writer whose future was dropped releases the lock while its commit is still
+            // running. That commit can conflict with this one, so try once more.
             Err(Failure::Conflict) => self.record_domain_time_once().await,
             recorded => recorded,
         }

@@ -1,5 +1,8 @@
-//! Chooses between the system clock and domain time when they disagree. Access ends by the later of
-//! the two; only irreversible events wait for domain time.
+//! Chooses between the system clock and domain time when they disagree. Credentials and other
+//! access expire by the later of the two clocks. Only irreversible events wait for domain time.
+//!
+//! The *unproven* part of domain time is time that it has skipped to follow the system clock. That
+//! part is taken back if the system clock is corrected within a day of uptime.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +38,8 @@ impl State {
         Clocks { system, domain }
     }
 
-    /// Returns both clocks if they disagree. A development server advances domain time on purpose.
+    /// Returns both clocks if they disagree. On a development server, a domain time that is ahead
+    /// does not count, because such a server advances it on purpose.
     pub fn differing_clocks(&self) -> Option<Clocks> {
         let clocks = self.clocks();
         let is_intended = self.accounts == AccountRule::Every && clocks.domain > clocks.system;
@@ -49,7 +53,7 @@ impl State {
     }
 
     /// Returns the time from which stored schedules count: domain time, or the system clock while
-    /// that is unknown.
+    /// domain time is unknown.
     pub fn planning_time(&self) -> UnixMillis {
         match self.is_domain_time_known() {
             true => self.domain_time(),
@@ -57,8 +61,9 @@ impl State {
         }
     }
 
-    /// Returns the time by which data is destroyed: domain time without its unproven part, or the
-    /// system clock if that is far behind.
+    /// Returns the present time for deciding whether a deletion is due: domain time without its
+    /// unproven part. If the system clock is far behind domain time, returns the earlier of the two
+    /// values.
     pub fn deletion_time(&self) -> UnixMillis {
         let proven = {
             let (mut domain, clock) = (self.domain_clock(), &self.env.clock);
@@ -69,13 +74,15 @@ impl State {
             .map_or(proven, |clocks| proven.min(clocks.system))
     }
 
-    /// Returns how much later than domain time deletions happen, as after a stop.
+    /// Returns how far deletions lag behind domain time because part of it is unproven, for example
+    /// after the server was stopped.
     pub fn deletion_delay(&self) -> Duration {
         self.domain_clock().deletion_delay()
     }
 
-    /// Returns the time by which credentials, signed URLs and dates in policies expire. Setting the
-    /// system clock back revives only those that ended in the unproven part of domain time.
+    /// Returns the present time for deciding whether credentials, signed URLs and dates in policies
+    /// have expired. Setting the system clock back makes them valid again only if they expired
+    /// during the unproven part of domain time.
     pub fn access_time(&self) -> UnixMillis {
         match self.differing_clocks() {
             Some(Clocks { system, domain }) => system.max(domain),

@@ -1,21 +1,30 @@
 //! Domain time: the clock for deletion and every other irreversible timer.
 //!
-//! A wall clock that jumps ahead cannot make anything happen early. Time that no running server has
-//! observed stays unproven for a day, and only that part is taken back when the wall clock is
-//! corrected.
+//! Domain time advances with the server's uptime, so a wall clock that jumps ahead cannot make
+//! anything happen early.
+//!
+//! After a small jump, or a stop of up to a day, domain time follows the wall clock at once. The
+//! skipped time is *unproven* until the server has run for a day. If the wall clock is set back,
+//! only the unproven time is taken back.
+//!
+//! After a larger jump, domain time is *held*: it keeps advancing with uptime, and follows the wall
+//! clock only once the server has observed the jump for a day.
 
 use std::time::Duration;
 
 use strongroom_base::{Instant, UnixMillis};
 
-/// A wall clock this much ahead is followed at once while the server runs (NTP corrects in steps).
+/// While the server runs, a wall clock that is up to this much ahead is followed at once, because
+/// NTP corrects in steps.
 pub(super) const STEP_FOLLOWED_MAX: Duration = Duration::from_secs(2 * 60);
-/// A wall clock this much ahead is followed at once after a restart (the server was off).
+/// At a start, a wall clock that is up to this much ahead is followed at once, because the server
+/// may have been off for that long.
 const GAP_FOLLOWED_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// A wall clock that is further ahead is followed only after the server has observed it for this
 /// long.
 const HOLD: Duration = Duration::from_secs(24 * 60 * 60);
-/// A smaller difference comes from reading two clocks, not from setting one.
+/// A difference up to this size arises because the two clocks are not read at the same instant. It
+/// does not mean that the wall clock was set.
 const JITTER_MAX: Duration = Duration::from_secs(1);
 
 /// Domain time as it was last recorded.
@@ -27,7 +36,7 @@ pub(crate) struct Recorded {
     pub held: Duration,
     /// How far that wall clock was ahead, if it is known.
     pub lead: Option<Duration>,
-    /// The unproven part of `time`, and how long the server has run with it.
+    /// The unproven part of `time`. `watched` is how long the server has run with that part.
     pub unproven: Duration,
     pub watched: Duration,
 }
@@ -50,7 +59,7 @@ impl Recorded {
 pub(crate) struct DomainTime {
     time: UnixMillis,
     held: Duration,
-    /// How far the wall clock was ahead when it was last held back.
+    /// How far the wall clock was ahead of domain time at the last reading.
     lead: Duration,
     /// The part of `time` that only the wall clock confirms.
     unproven: Duration,
@@ -61,7 +70,7 @@ pub(crate) struct DomainTime {
 }
 
 impl DomainTime {
-    /// Continues from what an earlier run recorded; without a record, from the wall clock.
+    /// Continues from the record of an earlier run. Without a record, starts at the wall clock.
     pub(crate) fn start(recorded: Option<Recorded>, wall: UnixMillis, monotonic: Instant) -> Self {
         let recorded = recorded.unwrap_or(Recorded::at(wall));
         let Recorded {
@@ -103,8 +112,8 @@ impl DomainTime {
         }
     }
 
-    /// Continues from what another node has just recorded. Unlike a start, this does not follow a
-    /// wall clock that is hours ahead.
+    /// Continues from a record that another node has just written. Unlike [`Self::start`], this
+    /// does not follow a wall clock that is hours ahead.
     pub(crate) fn follow(recorded: Recorded, monotonic: Instant) -> Self {
         Self {
             time: recorded.time,
@@ -142,7 +151,9 @@ impl DomainTime {
         self.time
     }
 
-    /// Takes back what a corrected wall clock contradicts, and notes a step that will be followed.
+    /// Takes back unproven time if the wall clock has fallen behind domain time, and treats it as
+    /// proven after a day of running. A small forward step, which `advance` is about to follow, is
+    /// added to the unproven time.
     fn update_unproven(&mut self, wall: UnixMillis, ran: Duration) {
         let (ahead, behind) = (wall.since(self.time), self.time.since(wall));
         if behind > JITTER_MAX {
@@ -182,13 +193,13 @@ impl DomainTime {
         }
     }
 
-    /// Whether timers are held because the wall clock is too far ahead.
+    /// Whether domain time is held back because the wall clock is too far ahead.
     pub(crate) fn is_held(&self) -> bool {
         !self.held.is_zero()
     }
 
-    /// Returns the record for the next start. Returns `None` while the stored record is unreadable,
-    /// so that it is kept in case the next start can read it.
+    /// Returns the record to store for the next start. Returns `None` while the stored record is
+    /// unreadable, so that it is not overwritten: the next start may be able to read it.
     pub(crate) fn record(&self) -> Option<Recorded> {
         self.known.then_some(Recorded {
             time: self.time,
@@ -200,8 +211,9 @@ impl DomainTime {
     }
 }
 
-/// Returns the baseline for detecting later jumps. That is the current lead of the wall clock,
-/// unless it has grown by more than downtime can explain.
+/// Returns the lead of the wall clock against which later jumps are detected. That is the current
+/// lead `ahead`. If the lead has grown by more than downtime can explain, the recorded lead is kept
+/// instead, so that `advance` sees the growth as a new jump.
 fn lead_at_start(recorded: Option<Duration>, ahead: Duration) -> Duration {
     match recorded {
         Some(lead) if ahead > lead.saturating_add(GAP_FOLLOWED_MAX) => lead,

@@ -1,7 +1,7 @@
 //! Whether a restored server is on hold (docs/design/restore.md).
 //!
-//! A restore cannot write to the sealed store, so it leaves a marker file. The unsealed server
-//! replaces the marker with a record, which reaches all nodes and all later backups.
+//! A restore cannot write to the encrypted store, so it leaves a marker file. Once the server is
+//! unsealed, it replaces the marker with a record, which reaches all nodes and all later backups.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,7 +24,8 @@ const MARKER_BYTES_MAX: u64 = 64;
 /// Adds the audit record of a hold to its commit.
 type PutEvent = fn(&Env, Changes) -> Result<Changes, Failure>;
 
-/// Puts the server of the data folder `data` on hold from its next unsealing, unless it is marked.
+/// Creates the marker in the data folder `data`, unless one exists. The server is then on hold from
+/// its next unsealing.
 pub fn mark(data: &Path) -> io::Result<()> {
     match data.join(MARKER_FILE).try_exists()? {
         true => Ok(()),
@@ -32,15 +33,17 @@ pub fn mark(data: &Path) -> io::Result<()> {
     }
 }
 
-/// As [`mark`], but begins a new hold with `cause`. A restored backup has none.
+/// As [`mark`], but replaces any marker, and begins a new hold with `cause`. The restore of a
+/// backup passes no cause.
 pub fn mark_as(data: &Path, cause: impl Into<Option<HoldCause>>) -> io::Result<()> {
     let bytes = minicbor::to_vec(cause.into()).map_err(|_| io::ErrorKind::InvalidData)?;
     replace_file(data, MARKER_FILE, &bytes)
 }
 
-/// Returns `None` if the file `marker` is known to be absent.
+/// Returns the request in the file `marker`, or `None` if the file is known to be absent.
 pub fn read_marker(marker: &Path) -> Option<HoldRequest> {
-    // An operator's marker can have any content and owner.
+    // An operator may have created the marker by hand, with any content and owner. A marker that
+    // cannot be read or decoded therefore still requests a hold.
     let content = read_file(marker, MARKER_BYTES_MAX).unwrap_or(Some(Vec::new()))?;
     Some(minicbor::decode(&content).map_or(HoldRequest::Stay, HoldRequest::Begin))
 }
@@ -48,7 +51,8 @@ pub fn read_marker(marker: &Path) -> Option<HoldRequest> {
 impl State {
     /// Returns when the recorded hold began, or `None` if there is none.
     pub fn hold_start(&self) -> Result<Option<Millis>, Failure> {
-        // The record of a store that still has its marker is that of an earlier restore.
+        // While the marker exists, the present hold is not recorded yet. Any record belongs to an
+        // earlier restore.
         if locked(&self.records.gate.marker).is_some() {
             return Ok(None);
         }
@@ -57,8 +61,9 @@ impl State {
         Ok(held.map(|restore| restore.time))
     }
 
-    /// Returns when the store was last restored, rolled back or promoted. While that is not recorded,
-    /// or the record is unreadable, it returns the present time.
+    /// Returns when the store was last restored, rolled back or promoted, or `None` if it never
+    /// was. Returns the present time while the marker has not been replaced with a record, or if
+    /// the record is unreadable.
     pub fn restore_time(&self) -> Option<UnixMillis> {
         let is_recorded = locked(&self.records.gate.marker).is_none();
         match self.last_restore() {
@@ -67,8 +72,8 @@ impl State {
         }
     }
 
-    /// Returns the history whose files this server writes when it is not on hold. `None` is that of
-    /// a server that was never restored.
+    /// Returns the history to which this server writes its backups and journal when it is not on
+    /// hold. `None` stands for the first history, which a server has until it is restored.
     pub fn history(&self) -> Result<Option<HistoryId>, Failure> {
         let restore = self.last_restore()?;
         Ok(restore.and_then(|stored| stored.record.history.map(HistoryId)))
@@ -78,7 +83,8 @@ impl State {
     pub async fn store_hold(&self, put_event: PutEvent) -> Result<(), Failure> {
         let _storing = self.storing_hold.lock().await;
         let Some((marker, request)) = locked(&self.records.gate.marker).clone() else {
-            // Another node may have begun one.
+            // Another node may have begun a hold. Reading the hold refreshes this node's cached
+            // state.
             self.records.hold();
             return Ok(());
         };
@@ -115,7 +121,8 @@ impl State {
         let changes = self.records.setting_marker(Marker::Restored)?;
         let changes = changes.put(RestoreRecord::name(), expect, &record);
         let changes = put_event(&self.env, changes)?.using_reserve();
-        // The next history has a journal of its own.
+        // `ended` says that a promoted standby has ended the journal. That no longer applies,
+        // because the history that follows the hold has a journal of its own.
         self.records
             .commit_with_journal_record(changes, |journal| journal.ended = None)
             .await

@@ -214,7 +214,7 @@ fn a_stop_delays_deletions_until_the_server_has_run_for_a_day() {
     for (ran, delay) in [(23 * HOUR, 8 * HOUR), (DAY, Duration::ZERO)] {
         time.advance(NOON.plus(8 * HOUR + ran), at(ran));
         assert_eq!(time.deletion_delay(), delay);
-        // Neither a quick restart nor another leader begins the day again.
+        // Neither a quick restart nor a change of leader restarts the day of observation.
         time = DomainTime::start(time.record(), NOON.plus(8 * HOUR + ran), at(ran));
         time = DomainTime::follow(time.record().unwrap(), at(ran));
     }
