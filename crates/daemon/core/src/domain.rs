@@ -1,5 +1,8 @@
 //! Manages the key process's domain: `hsm.seal`, initialization, unsealing, and the rotation of
 //! domain keys, which rewraps all key tokens.
+//!
+//! A *token* here is a key token: a key or secret that is wrapped (encrypted) under a domain key.
+//! An *epoch* is the number of a domain key. A *seal* is the content of `hsm.seal`.
 
 pub mod distribution;
 mod mfa_devices;
@@ -37,7 +40,7 @@ use crate::unsealed::Core;
 
 pub use distribution::staged_seals;
 
-/// The file that holds the sealed root key and ring, beside the store.
+/// The file beside the store that holds the root key and the domain keys, encrypted.
 pub const SEAL_FILE: &str = "hsm.seal";
 
 /// The maximum size of `hsm.seal`.
@@ -63,10 +66,11 @@ pub enum DomainError {
     NoSeal,
     /// Records could not be read or written.
     Records(Failure),
-    /// This number of tokens is still wrapped under the epoch.
+    /// The epoch cannot be retired, because this number of tokens is still wrapped under it.
     EpochInUse(u64),
-    /// The startup check of the store is still running. A key that it has yet to find missing would
-    /// lose its domain key.
+    /// The startup check of the store is still running. Until it ends, lists can omit a key whose
+    /// row was lost. Retiring an epoch could then destroy the domain key that is needed to recover
+    /// that key.
     NotSurveyed,
     /// The change is durable, but the key process did not confirm it.
     NotConfirmed,
@@ -238,7 +242,8 @@ pub fn exists(folder: &Folder) -> io::Result<bool> {
 /// Unseals an empty key process with the domain in `folder` and `key`, or creates a domain if the
 /// folder has none.
 ///
-/// If a domain was lost after its store was used, its anchor prevents the creation of another.
+/// If `hsm.seal` was lost after the store had been used, the anchor of the lost domain prevents the
+/// creation of a new domain.
 pub async fn open_or_make(
     client: &Client,
     folder: &Folder,
@@ -336,7 +341,8 @@ pub async fn retire(core: &Core, folder: &Folder, epoch: u32) -> Result<(), Doma
     retired
 }
 
-/// Proposes a change to the key process, first abandoning any that an earlier attempt left pending.
+/// Sends the command `ask`, which creates a pending change of `hsm.seal` in the key process. If an
+/// earlier attempt has left a change pending, abandons that change and asks again.
 pub async fn propose<R: for<'b> Field<'b>>(
     core: &Core,
     ask: impl Fn() -> Answer<R>,
@@ -495,8 +501,8 @@ async fn rewrap_access_key(
     core.records.commit(changes).await
 }
 
-/// One page suffices, because there are at most
-/// [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX) keys.
+/// Reads all audit keys at once, because there are at most
+/// [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX).
 async fn rewrap_audit_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let keys = core.records.readable_audit_keys()?;
@@ -504,7 +510,8 @@ async fn rewrap_audit_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<
     let listed = keys.records.into_iter();
     let old = listed.filter(|stored| has_other_epoch(&stored.record, epoch));
     rotation.count(together(old.map(|stored| rewrap_audit_key(Arc::clone(core), stored))).await)?;
-    // The audit signer must load the new tokens before the old ones are refused.
+    // The audit signer must load the rewrapped tokens now, because the key process refuses the old
+    // tokens once their epoch is retired.
     Ok(core.audit_keys.refresh(&core.records)?)
 }
 
@@ -528,14 +535,15 @@ async fn together(
     let mut running: JoinSet<_> = work.collect();
     let mut results = Vec::with_capacity(running.len());
     while let Some(joined) = running.join_next().await {
-        // A panic is a bug that affects one record, which is retried as after a conflict.
+        // A panic is a bug that affects only one record. Treat it as a conflict, so that the next
+        // pass retries the record.
         results.push(joined.unwrap_or(Err(Failure::Conflict)));
     }
     results
 }
 
 impl Rotation {
-    /// Reads the next records to rewrap, and counts the damaged ones as left.
+    /// Reads the next page of records to rewrap, and adds the number of damaged records to `left`.
     fn read_page<R: records::Record>(
         &mut self,
         core: &Core,
@@ -576,7 +584,10 @@ fn tokens(record: &KeyRecord) -> impl Iterator<Item = &[u8]> {
         .filter_map(|material| material.token.as_deref())
 }
 
-/// INVARIANT: it fails on a damaged record, which may need the epoch once it is repaired.
+/// Returns the number of stored tokens that are wrapped under the domain key of `epoch`.
+///
+/// INVARIANT: a damaged record is an error and is never skipped, because it may need that domain
+/// key once it is repaired.
 async fn count_tokens(core: &Core, epoch: u32) -> Result<u64, DomainError> {
     let mut count = 0;
     let mut after = None;

@@ -1,6 +1,7 @@
-//! Brings a new `hsm.seal` to all nodes. It travels over the node link, never through etcd, whose
-//! snapshots would keep retired keys. Every node first stores it beside the present one; it takes
-//! effect when a commit names its digest.
+//! Distributes a new `hsm.seal` (the *seal*) to all nodes. The seal travels over the direct link
+//! between nodes, never through etcd, whose snapshots would keep retired keys. Every node first
+//! *stages* the new seal: it stores it beside the present one. The new seal takes effect when a
+//! commit names its digest.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,10 +23,10 @@ use crate::unsealed::Core;
 /// The pause before a failed installation is tried again.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const STAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Begins the name of a seal that has not taken effect. Its digest follows.
+/// The prefix of the file name of a staged seal. The seal's digest follows.
 const STAGED: &str = "hsm.seal.staged-";
 
-/// Asks a node to store a seal durably, once it has the commit `index`.
+/// Asks a node to stage a seal durably, once the node has applied the commit `index`.
 #[derive(Encode, Decode)]
 pub struct Stage {
     #[cbor(n(0), with = "minicbor::bytes")]
@@ -42,7 +43,8 @@ impl Message for Stage {
 impl Stage {
     /// Stores the seal in `folder`, beside the one in use.
     pub async fn store(self, nodes: &Nodes, folder: &Folder) -> Result<(), String> {
-        // Installing an earlier seal would remove this one.
+        // Catch up first. The node may still have to install an earlier seal, and an installation
+        // removes all staged seals.
         if !nodes.catch_up(self.index).await {
             return Err("it has not caught up".to_owned());
         }
@@ -72,9 +74,9 @@ pub async fn install(core: &Core, nodes: &Nodes, folder: &Folder) -> Result<(), 
         let text = format!("this node lacks the current {SEAL_FILE}; copy it from another node");
         return Err(DomainError::Nodes(text));
     }
-    // Drop the signing keys that may derive from a retired domain key.
+    // Drop the cached SigV4 signing keys, which may derive from secrets under a retired domain key.
     core.signers.forget_keys();
-    // The anchor must know the new seal, so that a return to the old one is noticed.
+    // The anchor must record the new seal, so that a rollback to the old one is detected.
     core.records
         .renew_statement()
         .await
@@ -93,7 +95,8 @@ pub(super) async fn commit(
     change: &PendingChange,
     record: &Record,
 ) -> Result<(), DomainError> {
-    // The leader installs it as the other nodes do.
+    // Discard the pending change in the key process. The leader stages and installs the new seal in
+    // the same way as the other nodes.
     let abandon = Abandon {
         version: change.version,
     };
@@ -104,7 +107,8 @@ pub(super) async fn commit(
              {cause}; start it, or use `strongroom node remove`"
         ))
     };
-    // An earlier change may have been installed only after this one was made.
+    // This change may have been derived from an outdated seal, if an earlier change was not
+    // installed here yet. Catch up, and then compare the versions.
     let is_current = nodes.catch_up(nodes.index()).await;
     let installed = core.key_process.call(&GetStatus {}).await?.seal_version;
     if !is_current || installed >= change.version {
@@ -157,8 +161,8 @@ fn staged_name(seal: SealVersion) -> String {
     format!("{STAGED}{}", hex::encode(&seal.digest))
 }
 
-/// Returns the paths of the staged seals in the data folder. The records may need one that is not
-/// yet installed as `hsm.seal`.
+/// Returns the paths of the staged seals in the data folder. The records may already need a staged
+/// seal that is not yet installed as `hsm.seal`.
 pub fn staged_seals(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut staged = Vec::new();
     for entry in std::fs::read_dir(folder)? {

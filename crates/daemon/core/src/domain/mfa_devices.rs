@@ -11,7 +11,7 @@ use crate::storage::records::{MfaDeviceRecord, Stored};
 use crate::storage::repository::Changes;
 use crate::unsealed::Core;
 
-/// Rewraps every seed that is not under the rotation's epoch.
+/// Rewraps every seed that is not under the domain key of `rotation.epoch`.
 pub(super) async fn rewrap(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let mut after = None;

@@ -1,5 +1,5 @@
-//! Rewraps the keys that services own when the domain key changes. There is one for each service,
-//! so they fit in one page.
+//! Rewraps the keys that services own when the domain key changes. Each service has one key, so all
+//! keys fit in one page.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::storage::records::{ServiceKeyRecord, Stored};
 use crate::storage::repository::Changes;
 use crate::unsealed::Core;
 
-/// Rewraps every key that is not under the rotation's epoch.
+/// Rewraps every key that is not under the domain key of `rotation.epoch`.
 pub(super) async fn rewrap(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let page = rotation.read_page::<ServiceKeyRecord>(core, Table::ServiceKeys, None)?;
