@@ -37,10 +37,12 @@ impl From<(&str, &str)> for TagRecord {
     }
 }
 
-/// Replaces the tags that have a key of `added`, in place, and appends the rest of `added`.
+/// Adds the tags `added` to `tags`. A tag whose key is already present replaces the old tag in
+/// place, and any other tag is appended.
 ///
 /// # Errors
-/// [`TooManyTags`] if `tags` then has more than `max`. The caller must not store it.
+/// [`TooManyTags`] if `tags` then has more than `max` entries. `tags` is changed even so, and the
+/// caller must not store it.
 pub fn merge(
     tags: &mut Vec<TagRecord>,
     added: impl IntoIterator<Item = TagRecord>,

@@ -1,8 +1,8 @@
 //! Lets callers of a development server choose values that are otherwise random: the id and
 //! material of a new key, and the id and secret of a new access key.
 //!
-//! In production, the tags that choose them are ordinary tags, and an id is chosen only when a key
-//! is replaced.
+//! Callers choose a key's id and material with special tags. In production, those tags have no
+//! special meaning, and an id is chosen only when a key is replaced.
 
 mod derived;
 mod private_keys;
@@ -50,7 +50,6 @@ pub enum Chosen {
 /// The values chosen for a new key. All others are generated randomly.
 #[derive(Default)]
 pub struct ChosenKey {
-    /// Its id.
     pub id: Option<KeyId>,
     /// Its materials, oldest first, as if the key had been rotated from each to the next.
     pub materials: Vec<Material>,
@@ -80,9 +79,7 @@ pub struct Rotation {
 
 /// The id and secret chosen for a new access key.
 pub struct ChosenAccessKey {
-    /// Its id.
     pub id: String,
-    /// Its secret.
     pub secret: Secret<String>,
     taken: Taken,
 }
@@ -94,7 +91,8 @@ impl ChosenAccessKey {
         Self { id, secret, taken }
     }
 
-    /// Returns the secret, wrapped by the key process. The caller holds [`State::making_token`].
+    /// Returns the secret, wrapped by the key process. The caller must hold the guard from
+    /// [`State::making_token`].
     pub(crate) async fn wrapped(
         &self,
         state: &State,
@@ -198,8 +196,8 @@ impl ChosenKey {
 
     /// Imports the chosen materials into the `record` of a new key, ready for use.
     ///
-    /// The tokens state that the material was imported, while the record keeps the origin that the
-    /// caller requested. The caller holds [`State::making_token`].
+    /// The key tokens state that the material was imported, while the record keeps the origin that
+    /// the caller requested. The caller must hold the guard from [`State::making_token`].
     ///
     /// # Errors
     /// ValidationException.

@@ -1,6 +1,9 @@
 //! The rules for imported key material: which material a key accepts, and how imports, deletions
 //! and expiries change the key. The key process unwraps the material, so this module sees only ids
-//! and tokens.
+//! and key tokens (encrypted material).
+//!
+//! *Pending* material is imported, but is not used until a rotation makes it current. *Related
+//! keys* are a multi-Region primary key and its replicas.
 
 use std::sync::Arc;
 
@@ -24,9 +27,8 @@ use crate::storage::repository::Changes;
 
 /// Material that the key process has imported for a key, with the client's parameters.
 pub struct Incoming {
-    /// Its id.
     pub id: MaterialId,
-    /// Its token, which has the same state as the key.
+    /// Its key token. The state in the token matches the key's state.
     pub token: Vec<u8>,
     /// Whether the client declares it new or existing. By default, only a key's first material is
     /// new.
@@ -35,11 +37,11 @@ pub struct Incoming {
     pub expected: Option<String>,
     /// When it expires.
     pub expires: Option<Millis>,
-    /// Its description.
     pub description: Option<String>,
 }
 
-/// Returns the changes that import `incoming` into `key`. The caller holds [`State::making_token`].
+/// Returns the changes that import `incoming` into `key`. The caller must hold the guard from
+/// [`State::making_token`].
 ///
 /// # Errors
 /// IncorrectKeyMaterialException, KMSInvalidStateException.
@@ -157,7 +159,7 @@ async fn pending(
 }
 
 /// Returns the changes that delete the material `id` of `key`, or `None` if it is already deleted.
-/// The caller holds [`State::making_token`].
+/// The caller must hold the guard from [`State::making_token`].
 pub async fn delete(
     state: &State,
     key: &Arc<Key>,
@@ -182,8 +184,9 @@ pub async fn delete(
     let record = without(state, key, |one| one.id == *id).await?;
     let changes = (state.records).change_key(Changes::default(), key, &record)?;
     match key.record.has_all_material() {
-        // An earlier release may have reimported the material without removing the record of its
-        // expiry.
+        // The key had all its material, so any record of an expiry is stale: an earlier release
+        // reimports material without removing that record. Remove it, so that this deletion is not
+        // reported as an expiry.
         true => state.records.remove_expiry(changes, &record).map(Some),
         false => Ok(Some(changes)),
     }
@@ -305,8 +308,8 @@ impl KeyRecord {
         }
     }
 
-    /// Returns the key's state after an import or a deletion of material. CAP: even a disabled key
-    /// becomes Enabled once it has all of its material.
+    /// Returns the key's state after an import or a deletion of material. CAP: in AWS, even a
+    /// disabled key becomes Enabled once it has all of its material.
     fn state_of_material(&self) -> KeyState {
         match self.state {
             KeyState::PendingDeletion | KeyState::PendingReplicaDeletion => self.state,

@@ -1,4 +1,5 @@
-//! The records that are created with a key, and the mapping from key states to token states.
+//! The records that are created with a key, and the mapping from a key's state to the state in its
+//! key tokens (its encrypted material), which the key process enforces.
 
 use std::time::Duration;
 

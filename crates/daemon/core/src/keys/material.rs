@@ -1,4 +1,5 @@
-//! Generates and imports key material through the key process. The service keeps it only as tokens.
+//! Generates and imports key material through the key process. The service keeps material only as
+//! key *tokens*, which are encrypted under a domain key.
 
 use std::time::Duration;
 
@@ -40,8 +41,9 @@ pub fn attributes<'a>(record: &'a KeyRecord, identity: &'a [u8], origin: Origin)
     }
 }
 
-/// Waits for the turn to generate a key of `spec`, if the key process does that on its slow worker.
-/// Returns whether the call had to wait. Errors: ThrottlingException.
+/// Waits in the fair queue for a turn to generate a key of `spec`. Only RSA needs a turn, because
+/// the key process generates it on its worker for slow commands. Returns whether the call had to
+/// wait. Errors: ThrottlingException.
 pub async fn turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
     match generation_cost(spec) {
         None => Ok(false),
@@ -49,7 +51,8 @@ pub async fn turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
     }
 }
 
-/// As [`turn`], to use a private key of `spec`, if the key process does that in its pool.
+/// As [`turn`], to use a private key of `spec`. Only RSA and ML-DSA need a turn, because the key
+/// process runs them in its thread pool.
 pub async fn private_key_turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
     let cost = Duration::from_millis(match spec {
         KeySpec::Rsa2048 | KeySpec::MlDsa44 | KeySpec::MlDsa65 | KeySpec::MlDsa87 => 1,
@@ -60,8 +63,9 @@ pub async fn private_key_turn(state: &State, spec: KeySpec) -> Result<bool, Fail
     Ok(state.queues.private_keys.wait(Some(cost)).await?)
 }
 
-/// As [`turn`], to import a key of `spec`. The slow worker tests the primes of an RSA key. Other
-/// material is only unwrapped.
+/// As [`turn`], to import a key of `spec`. An RSA key queues like a generation, because the worker
+/// for slow commands tests its primes. Other material is only unwrapped, so it queues like one use
+/// of an RSA-4096 private key.
 pub async fn import_turn(state: &State, spec: KeySpec) -> Result<bool, Failure> {
     match generation_cost(spec) {
         Some(_) => turn(state, spec).await,
@@ -69,7 +73,8 @@ pub async fn import_turn(state: &State, spec: KeySpec) -> Result<bool, Failure> 
     }
 }
 
-/// Only the ratios between the costs of one queue matter.
+/// Returns the cost that the queue charges for generating a key of `spec`, or `None` if that needs
+/// no turn. The costs need not be exact: only their ratios within one queue matter.
 fn generation_cost(spec: KeySpec) -> Option<Duration> {
     Some(Duration::from_millis(match spec {
         KeySpec::Rsa2048 => 100,
@@ -79,8 +84,8 @@ fn generation_cost(spec: KeySpec) -> Option<Duration> {
     }))
 }
 
-/// Fails with ThrottlingException if the key was slow to generate and its client has disconnected.
-/// The client will retry, so the key is not stored.
+/// Fails with ThrottlingException if keys of `spec` are slow to generate and the client has
+/// disconnected. The client will retry, so storing this key would leave it with two.
 pub fn require_wanted(spec: KeySpec) -> Result<(), Failure> {
     match generation_cost(spec).is_some() && is_abandoned() {
         true => Err(Throttled.into()),
@@ -88,8 +93,8 @@ pub fn require_wanted(spec: KeySpec) -> Result<(), Failure> {
     }
 }
 
-/// Generates material in the key process for the key that `record` describes. The caller holds
-/// [`State::making_token`].
+/// Generates material in the key process for the key that `record` describes. The caller must hold
+/// the guard from [`State::making_token`].
 pub async fn generate(state: &State, record: &KeyRecord) -> Result<MaterialRecord, Failure> {
     let identity = KeyName::of(record).identity();
     let command = GenerateKey {
@@ -99,8 +104,8 @@ pub async fn generate(state: &State, record: &KeyRecord) -> Result<MaterialRecor
     Ok(MaterialRecord::new(made.material_id, made.token))
 }
 
-/// Imports `material` into the key process for the key that `record` describes. The caller holds
-/// [`State::making_token`].
+/// Imports `material` into the key process for the key that `record` describes. The caller must
+/// hold the guard from [`State::making_token`].
 pub(crate) async fn import(
     state: &State,
     record: &KeyRecord,
@@ -153,7 +158,8 @@ pub async fn in_state(
 ) -> Result<KeyRecord, Failure> {
     let before = token_state(record.state);
     if record.state != next {
-        // A confirmation covers one deletion, and must not outlast its cancellation.
+        // A person's confirmation that data may be lost covers one scheduled deletion. It must not
+        // carry over to a later deletion if this one is cancelled.
         record.loss_confirmed = None;
     }
     record.state = next;

@@ -1,4 +1,5 @@
-//! Multi-Region keys: finds related keys, and replicates material between Regions.
+//! Multi-Region keys: finds *related keys* (a primary key and its replicas), and replicates
+//! material between Regions.
 
 use std::sync::Arc;
 
@@ -42,8 +43,8 @@ impl MultiRegionRecord {
 }
 
 /// Returns all keys that share material with `key`, including itself: the primary first, then the
-/// replicas. A single-Region key returns only itself. A change to all of them must expect the
-/// versions of all.
+/// replicas. For a single-Region key, that is only `key`. A commit that changes the related keys
+/// must expect the record version of each.
 pub fn related(records: &Repository, key: &Arc<Key>) -> Result<Vec<Arc<Key>>, Failure> {
     let Some(regions) = &key.record.multi_region else {
         return Ok(vec![Arc::clone(key)]);
@@ -99,8 +100,8 @@ pub(crate) fn put_related<'k>(
         })
 }
 
-/// Returns a copy of `material` for the related key that `record` describes. The caller holds
-/// [`State::making_token`].
+/// Returns a copy of `material` for the related key that `record` describes. The caller must hold
+/// the guard from [`State::making_token`].
 pub async fn replicate(
     state: &State,
     material: &MaterialRecord,

@@ -3,7 +3,7 @@
 
 use strongroom_base::id::Region;
 
-/// The number of Regions, which also bounds the number of related keys.
+/// The number of Regions, which also bounds the number of copies of a multi-Region key.
 pub const COUNT: usize = 46;
 
 /// All Regions that have KMS, of every partition, sorted. Source: the endpoints and partitions of botocore.

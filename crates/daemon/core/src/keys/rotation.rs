@@ -23,9 +23,10 @@ use crate::storage::repository::Changes;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Returns the changes for one rotation of `key`, which must not be a replica, and of its related
-/// keys. They contain the new current material, the rotation count or the next date, and the
-/// service's audit records. The caller holds [`State::making_token`], and commits the changes.
+/// Returns the changes for one rotation of `key`, which must not be a replica, and of its replicas.
+/// The changes contain the new current material, the audit records, and either the count of
+/// on-demand rotations or the date of the next automatic one. The caller must hold the guard from
+/// [`State::making_token`] until it has committed the changes.
 pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result<Changes, Failure> {
     let keys = related(&state.records, key)?;
     let now = state.domain_time();
@@ -43,8 +44,9 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
     };
     let date: Millis = state.later_time().into();
     for record in &mut rotated {
-        // The dates order the versions of a transit key, so future dates from a wrong clock are
-        // moved back.
+        // The Vault API orders a key's versions by their rotation dates. A wrong clock may have
+        // dated an earlier rotation in the future, so move such dates back to that of this
+        // rotation.
         let materials = record.materials.iter_mut();
         for mark in materials.filter_map(|material| material.rotated.as_mut()) {
             mark.date = mark.date.min(date);
@@ -54,8 +56,8 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
             .last_mut()
             .ok_or(Cause::Invariant("a rotated key has no material"))?;
         current.rotated = Some(RotationMark { date, kind });
-        // The KMS API keeps using the first material of such a key, so its public key can be
-        // pinned.
+        // For an asymmetric or HMAC key, only the Vault API uses the new material. The KMS API
+        // keeps using the first material, so that its clients can pin the public key.
         if !is_symmetric {
             current.role = MaterialRole::TransitVersion;
         }
@@ -139,8 +141,8 @@ impl RotationRecord {
         }
     }
 
-    /// Returns the schedule after a rotation at `now`. One rotation covers all dates that were
-    /// missed.
+    /// Returns the schedule after a rotation at `now`. If several dates were missed, this one
+    /// rotation stands for all of them.
     fn after(self, now: UnixMillis) -> Self {
         let period = DAY * self.period_days;
         let planned = UnixMillis::from(self.next);

@@ -13,8 +13,8 @@ use super::private_keys::as_pkcs8;
 use crate::storage::records::{KeyRecord, KeySpec};
 
 const LABEL: &[u8] = b"strongroom seeded material v1";
-/// The number of candidate scalars that are tried. Fewer than one in four billion is not a valid
-/// private key on its curve.
+/// The number of candidate scalars that are tried. The chance that a candidate is not a valid
+/// private key on its curve is below one in four billion.
 const ATTEMPTS_MAX: u8 = 8;
 /// RFC 8410 §3: id-Ed25519.
 const ED25519: &[u8] = b"\x06\x03\x2b\x65\x70";
@@ -55,8 +55,9 @@ pub(super) fn material(record: &KeyRecord, text: &str) -> Option<Secret<Vec<u8>>
     }
 }
 
-/// Runs KBKDF with `text` as the key, and the context spec (2) ‖ attempt (1) ‖ account (12) ‖ key
-/// id (36) ‖ Region. Only the last field has a variable length.
+/// Runs KBKDF with `text` as the key. The context, with lengths in bytes, is spec (2) ‖ attempt (1)
+/// ‖ account (12) ‖ key id (36) ‖ Region. It is unambiguous, because only the last field has a
+/// variable length.
 fn derive(record: &KeyRecord, text: &str, length: usize, attempt: u8) -> Secret<Vec<u8>> {
     let context = [
         &record.spec.token().number().to_be_bytes()[..],

@@ -61,7 +61,8 @@ pub(super) fn as_pkcs8(spec: KeySpec, material: &[u8]) -> Secret<Vec<u8>> {
     Secret::new(sequence(&[VERSION, &algorithm, key.expose()]))
 }
 
-/// Returns the tag of the element after the version, which distinguishes the three formats.
+/// Returns the DER tag of the element after the version. The tag distinguishes a PrivateKeyInfo, an
+/// ECPrivateKey and an RSAPrivateKey.
 fn second_tag(material: &[u8]) -> Option<u8> {
     let mut members = Reader::new(der::read_one(SEQUENCE, material).ok()?);
     members.read(INTEGER).ok()?;

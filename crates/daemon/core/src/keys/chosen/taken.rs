@@ -1,5 +1,6 @@
-//! Caches the tokens of chosen material. A reset creates the same keys again, and rewrapping a
-//! token takes a hundredth of the time of an import.
+//! Caches the key tokens (encrypted keys) of chosen material. A reset of a development server
+//! creates the same keys again, and rewrapping a cached token takes a hundredth of the time of an
+//! import.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -14,8 +15,8 @@ use crate::state::State;
 pub(super) struct Taken(Mutex<BTreeMap<u32, (MaterialId, Vec<u8>)>>);
 
 impl Taken {
-    /// Rewraps the cached token at this index. Returns `None` if there is none, or if its epoch is
-    /// retired.
+    /// Rewraps the cached token at the index `place`. Returns `None` if there is none, or if the
+    /// key process refuses it, as it does once the token's domain key is retired.
     pub(super) async fn again(&self, state: &State, place: u32) -> Option<NewKey> {
         let (material_id, token) = self.tokens().get(&place).cloned()?;
         let again = state.key_process.call(&Rewrap { token: &token }).await;
