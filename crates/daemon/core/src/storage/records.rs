@@ -1,4 +1,4 @@
-//! The formats of stored records, which are the plaintext of sealed values.
+//! The formats of stored records, before the store encrypts them.
 //!
 //! Each record begins with a version byte, and a field number is never reused. Wire types and
 //! domain logic belong elsewhere.
@@ -63,9 +63,7 @@ pub use space_shares::{SpaceShareRecord, SpaceSharesRecord};
 /// A record with its version, which a commit that changes it must expect.
 #[derive(Clone, Debug)]
 pub struct Stored<R> {
-    /// The version.
     pub version: u64,
-    /// The record.
     pub record: R,
 }
 
@@ -108,8 +106,8 @@ pub trait Record: Encode<()> + for<'b> Decode<'b, ()> {
             Some((&version, body)) if (1..=Self::VERSION).contains(&version) => {
                 minicbor::decode(body).map_err(|error| {
                     let record = std::any::type_name::<Self>();
-                    // Only a debug message, because background jobs read the record in every round.
-                    // The condition `record_damaged` is logged once.
+                    // Log only at debug level, because background jobs would repeat the message in
+                    // every round. The health condition `record_damaged` reports the damage once.
                     tracing::debug!(record, %error, "a stored record cannot be read");
                     Unreadable
                 })
@@ -137,7 +135,6 @@ pub struct KeyRecord {
     /// Its description, "" when it has none.
     #[n(4)]
     pub description: String,
-    /// Its state.
     #[n(5)]
     pub state: KeyState,
     /// When its waiting period ends; only in PendingDeletion.
@@ -152,7 +149,6 @@ pub struct KeyRecord {
     /// Its materials, oldest first. Materials that are pending rotation come last.
     #[n(9)]
     pub materials: Vec<MaterialRecord>,
-    /// Its spec.
     #[n(10)]
     pub spec: KeySpec,
     /// Its key usage.
@@ -170,8 +166,8 @@ pub struct KeyRecord {
     /// The Regions of a multi-Region key.
     #[n(15)]
     pub multi_region: Option<MultiRegionRecord>,
-    /// The waiting period that begins when its last replica is deleted. Only in
-    /// PendingReplicaDeletion.
+    /// The days of the waiting period that begins when its last replica is deleted. Set only in the
+    /// state PendingReplicaDeletion.
     #[n(16)]
     pub pending_window_days: Option<u32>,
     /// The number of on-demand rotations.
@@ -180,10 +176,12 @@ pub struct KeyRecord {
     /// For a key in a custom key store, the store and the backing key.
     #[n(18)]
     pub key_store: Option<key_stores::KeyStoreLink>,
-    /// The id of the certificate authority that it is reserved for. It is never cleared.
+    /// The id of the certificate authority that the key is reserved for. This field is never
+    /// cleared.
     #[n(19)]
     pub certificate_authority: Option<String>,
-    /// When a person confirmed that its pending deletion may destroy data. Since stored version 5.
+    /// When a person confirmed that its pending deletion may destroy data. Only stores of version 5
+    /// or later have this field.
     #[n(20)]
     pub loss_confirmed: Option<Millis>,
 }
@@ -308,7 +306,8 @@ pub enum KeyOrigin {
     /// EXTERNAL: it is imported.
     #[n(2)]
     External,
-    /// AWS_CLOUDHSM: it is in a cluster, and the key has no token.
+    /// AWS_CLOUDHSM: the material is in an HSM of a custom key store, so the record has no key
+    /// token.
     #[n(3)]
     CloudHsm,
     /// EXTERNAL_KEY_STORE: the key process made it, and an external key encrypts each ciphertext again.
@@ -361,7 +360,6 @@ pub enum PolicyKind {
     AwsManaged,
 }
 
-/// A tag.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TagRecord {
     /// 1 to 128 characters.
@@ -378,8 +376,8 @@ pub struct MaterialRecord {
     /// Its KeyMaterialId.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub id: MaterialId,
-    /// Its exported key token. Absent if imported material was deleted, has expired, or was not
-    /// imported in this Region.
+    /// Its key token: the material, encrypted by the key process. Absent if imported material was
+    /// deleted, has expired, or was not imported in this Region.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub token: Option<Vec<u8>>,
     /// Whether it is in use.
@@ -424,7 +422,8 @@ pub enum MaterialRole {
     /// PENDING_MULTI_REGION_IMPORT_AND_ROTATION.
     #[n(3)]
     PendingMultiRegionImport,
-    /// A later version of a key that signs or computes MACs, which only the Vault port uses.
+    /// A later version of a key that signs or computes MACs. Only the Vault API uses it; the KMS
+    /// API keeps using the first material.
     #[n(4)]
     TransitVersion,
 }
@@ -460,7 +459,6 @@ pub struct PolicyRecord {
     pub document: String,
 }
 
-/// An alias.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AliasRecord {
     /// Its name, `alias/…`.
@@ -491,15 +489,12 @@ pub struct MaterialOwnerRecord {
     /// The key's account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// The key.
     #[cbor(n(1), with = "text")]
     pub key: KeyId,
 }
 
-/// An account.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AccountRecord {
-    /// Its id.
     #[cbor(n(0), with = "text")]
     pub id: AccountId,
     /// When it was created.
@@ -552,7 +547,8 @@ pub struct AccessKeyRecord {
     pub created: Option<Millis>,
 }
 
-/// The next timer of a key. The key's own record determines the action.
+/// The next scheduled event of a key. The timer only says when to examine the key, and the key's
+/// own record determines the action.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TimerRecord {
     /// The key's account.
@@ -561,7 +557,6 @@ pub struct TimerRecord {
     /// The key's Region.
     #[cbor(n(1), with = "text")]
     pub region: Region,
-    /// The key.
     #[cbor(n(2), with = "text")]
     pub key: KeyId,
     /// When the timer is due, in domain time.
@@ -594,15 +589,17 @@ pub struct ClockRecord {
     /// Domain time.
     #[n(0)]
     pub time: Millis,
-    /// How long it has been held, in milliseconds.
+    /// How long domain time has been held back from a system clock that is too far ahead, in
+    /// milliseconds.
     #[n(1)]
     pub held_millis: u64,
-    /// How far the system clock was ahead of the held domain time, in milliseconds. Earlier
-    /// versions did not record it.
+    /// How far the system clock was ahead of domain time, in milliseconds. Absent in records of
+    /// earlier releases.
     #[n(2)]
     pub lead_millis: Option<u64>,
-    /// The unproven part of `time`, and how long servers have run with it, in milliseconds. Earlier
-    /// versions take all of `time` as proven.
+    /// The unproven part of `time`, and how long servers have run with it, in milliseconds. Time is
+    /// unproven if it was skipped to follow the system clock, and may still be taken back. Earlier
+    /// releases ignore this field, and treat all of `time` as proven.
     #[n(3)]
     pub unproven_millis: Option<(u64, u64)>,
 }
@@ -630,7 +627,8 @@ pub struct KeyUsageRecord {
 pub struct Millis(#[n(0)] pub i64);
 
 impl Millis {
-    /// The deadline of a resource that may be partly deleted. It has passed whatever the clock does.
+    /// Replaces the deletion date of a resource whose deletion has begun, so that it may be partly
+    /// deleted. This date is in the past whatever the clock shows, so the deletion stays due.
     pub const DELETION_BEGUN: Self = Self(0);
 }
 

@@ -13,7 +13,8 @@ pub struct AuditKeyRecord {
     /// The purpose of the key.
     #[n(1)]
     pub signs: AuditKeyUse,
-    /// Its exported key token. Absent once the private key has been discarded.
+    /// Its key token: the private key, encrypted by the key process. Absent once the private key
+    /// has been discarded.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub token: Option<Vec<u8>>,
     /// The public key, as a DER SubjectPublicKeyInfo.

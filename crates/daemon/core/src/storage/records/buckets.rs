@@ -5,7 +5,6 @@ use strongroom_base::id::{AccountId, Region};
 
 use super::{Millis, TagRecord, text};
 
-/// A bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct BucketRecord {
     /// The owning account.
@@ -29,7 +28,7 @@ pub struct BucketRecord {
     /// Its policy, with principals bound to their unique ids.
     #[n(6)]
     pub policy: Option<String>,
-    /// Its public access block. Absent once that is deleted.
+    /// Its public access block. Absent once the block has been deleted.
     #[n(7)]
     pub public_access: Option<PublicAccessRecord>,
     /// Its ownership controls. Absent once they are deleted.
@@ -47,7 +46,9 @@ pub struct BucketRecord {
     /// Its CORS rules, in order of precedence.
     #[n(12)]
     pub cors: Option<Vec<CorsRuleRecord>>,
-    /// `Some(true)` if its store has recorded its ID, so that no gateway may bind it to another.
+    /// `Some(true)` if the remote object store has a *binding* for the bucket: a record of this
+    /// bucket's ID. A gateway then refuses a remote bucket of the same name without a binding,
+    /// instead of adopting it.
     #[n(13)]
     pub requires_binding: Option<bool>,
 }

@@ -40,7 +40,7 @@ pub struct DecisionRecord {
     /// The names of the policies of that type.
     #[n(7)]
     pub policies: Vec<String>,
-    /// The Deny that matched, or else the statements whose conditions were not met.
+    /// The Deny statement that matched. If none did, the statements whose conditions were not met.
     #[n(8)]
     pub statements: Vec<StatementRecord>,
     /// The inputs for evaluating the request again, or `None` if the decision cannot be repeated.
@@ -75,7 +75,6 @@ pub enum ResourceType {
     /// A role to be assumed.
     #[n(2)]
     Role,
-    /// A bucket.
     #[n(3)]
     Bucket,
 }
@@ -92,18 +91,18 @@ pub struct StatementRecord {
     /// Its position in the policy, from 1.
     #[n(2)]
     pub number: usize,
-    /// Its Sid.
     #[n(3)]
     pub sid: Option<String>,
     /// Its JSON, unless the record would be too large.
     #[n(4)]
     pub text: Option<String>,
-    /// The condition keys that it tests, with the call's values. An absent key has none.
+    /// The condition keys that it tests, with the call's values. A key that the call lacked has no
+    /// values.
     #[n(5)]
     pub conditions: Vec<ConditionRecord>,
 }
 
-/// The inputs of a decision that are not stored data.
+/// The inputs of a decision that come from the request, not from stored records.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RequestRecord {
     /// `aws:userid`.
@@ -141,7 +140,6 @@ pub struct RequestRecord {
 /// A service that made or forwarded a call.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ViaRecord {
-    /// Its principal.
     #[n(0)]
     pub principal: String,
     /// `aws:SourceArn`.
@@ -158,7 +156,6 @@ pub struct RequestKeyRecord {
     /// Its name, in lowercase.
     #[n(0)]
     pub key: String,
-    /// Its values.
     #[n(1)]
     pub values: Vec<String>,
     /// Whether it is a set, even if it has one value.
@@ -169,8 +166,8 @@ pub struct RequestKeyRecord {
 impl Record for DecisionRecord {}
 
 impl DecisionRecord {
-    /// Encodes the record as base64. If it is too large, it loses the request, then the condition
-    /// values, and then the text of its statements.
+    /// Encodes the record as base64. While it is too large, this omits first `request`, then the
+    /// conditions of its statements, and then their text. Returns `None` if it still does not fit.
     pub(crate) fn to_text(&self) -> Option<String> {
         let reductions: [fn(&mut Self); 4] = [
             |_| {},

@@ -20,7 +20,6 @@ pub struct DenialRecord {
     /// The ARN of the caller.
     #[n(3)]
     pub principal_arn: String,
-    /// The action.
     #[n(4)]
     pub action: String,
     /// The ARN of the resource, or `*`.
@@ -40,10 +39,8 @@ pub struct DenialRecord {
 /// A condition key of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ConditionRecord {
-    /// The key.
     #[n(0)]
     pub key: String,
-    /// Its values.
     #[n(1)]
     pub values: Vec<String>,
 }

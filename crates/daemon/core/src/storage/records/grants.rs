@@ -11,7 +11,6 @@ use super::{Millis, Record, text};
 /// The GrantId, which clients see as 64 hexadecimal digits.
 pub type GrantId = [u8; 32];
 
-/// A grant.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GrantRecord {
     /// The account of the key.
@@ -20,10 +19,8 @@ pub struct GrantRecord {
     /// The Region of the key.
     #[cbor(n(1), with = "text")]
     pub region: Region,
-    /// The key.
     #[cbor(n(2), with = "text")]
     pub key: KeyId,
-    /// Its id.
     #[cbor(n(3), with = "minicbor::bytes")]
     pub id: GrantId,
     /// When it was created.
@@ -36,8 +33,8 @@ pub struct GrantRecord {
 
 /// The parameters of a grant. Two requests with the same name and terms refer to the same grant.
 ///
-/// The encoding of existing terms must never change, because both the index of named grants and
-/// their ids are derived from it.
+/// The encoding of existing terms must never change, because the ids of named grants and the keys
+/// of their index are derived from it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GrantTerms {
     /// The account under which it was issued.
@@ -98,7 +95,8 @@ pub enum GrantParty {
 }
 
 impl GrantParty {
-    /// Returns its key in the indexes. ARNs, service principals and unique ids cannot collide.
+    /// Returns the name under which the indexes of grants list this principal. ARNs, service
+    /// principals and unique ids cannot collide.
     pub fn index_name(&self) -> &str {
         match self {
             Self::Principal(_, name) | Self::Service(name) | Self::Identity(_, name) => name,
@@ -173,7 +171,6 @@ pub(crate) struct GrantReference {
     /// The Region of the key.
     #[cbor(n(1), with = "text")]
     pub region: Region,
-    /// The key.
     #[cbor(n(2), with = "text")]
     pub key: KeyId,
     /// The grant.

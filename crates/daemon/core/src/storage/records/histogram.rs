@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use minicbor::{Decode, Encode};
 
-/// The most occupied buckets. Beyond it, neighbours merge, which halves the precision. Sixty full
-/// histograms fit one record.
+/// The maximum number of occupied buckets. Beyond it, neighbouring buckets merge, which halves the
+/// precision. With this limit, the 60 histograms of an hour fit into one record.
 const BUCKETS_MAX: usize = 256;
 /// The bits of a value that do not select its bucket.
 const DROPPED_BITS: u32 = 48;
@@ -71,7 +71,8 @@ impl Histogram {
         *total = total.saturating_add(count);
     }
 
-    /// Converts a bucket of a histogram that was merged `merges` times.
+    /// Returns the bucket of this histogram that corresponds to `bucket` of a histogram whose
+    /// buckets were merged `merges` times.
     fn rescale(&self, bucket: u16, merges: u8) -> u16 {
         let shift = self.merges.saturating_sub(merges);
         bucket.checked_shr(shift.into()).unwrap_or(0)

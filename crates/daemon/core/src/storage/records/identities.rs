@@ -30,7 +30,6 @@ pub struct Entity {
 /// A policy that is part of a user, group or role.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct InlinePolicyRecord {
-    /// Its name.
     #[n(0)]
     pub name: String,
     /// The document as it was given.
@@ -64,7 +63,6 @@ pub struct PoliciesRecord {
     pub boundary: Option<PolicyReference>,
 }
 
-/// A user.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct UserRecord {
     /// Name, path, unique id (`AIDA…`).
@@ -73,7 +71,6 @@ pub struct UserRecord {
     /// Its tags, in the order they were added.
     #[n(1)]
     pub tags: Vec<TagRecord>,
-    /// Its policies.
     #[n(2)]
     pub policies: PoliciesRecord,
     /// The groups it is in, by unique id, in the order it joined.
@@ -84,7 +81,6 @@ pub struct UserRecord {
     pub access_keys: Vec<String>,
 }
 
-/// A group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GroupRecord {
     /// Name, path, unique id (`AGPA…`).
@@ -98,7 +94,6 @@ pub struct GroupRecord {
     pub users: u32,
 }
 
-/// A role.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RoleRecord {
     /// Name, path, unique id (`AROA…`).
@@ -182,7 +177,6 @@ pub struct PolicyVersionRecord {
 /// An entry in the index from a unique id to its entity.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EntityReference {
-    /// The account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
     /// The type of the entity.
@@ -279,7 +273,7 @@ pub struct SessionRecord {
     /// When the MFA code was verified, if the session began with one.
     #[n(13)]
     pub second_factor: Option<Millis>,
-    /// The role as it was when the session began; earlier versions did not keep it.
+    /// The role as it was when the session began. Absent in tokens of earlier releases.
     #[n(14)]
     pub role: Option<Entity>,
     /// Claims of the OIDC token, for a session of AssumeRoleWithWebIdentity.
@@ -291,16 +285,19 @@ pub struct SessionRecord {
     /// How far domain time was ahead of the system clock when the session began, if it was.
     #[n(17)]
     pub domain_lead_millis: Option<i64>,
-    /// If a root began the session, its account's count of resets at that time.
+    /// If an account's root began the session, how often the root's credentials had been reset by
+    /// then.
     #[n(18)]
     pub root_resets: Option<u32>,
-    /// For a role, the origin of the caller who assumed it: usually the unique ID of a user.
+    /// For a role session, the ID of the caller who began its chain of roles: usually the unique ID
+    /// of a user. See `Caller::origin`.
     #[n(19)]
     pub started_by: Option<String>,
     /// How audit records name the person who assumed the role. No decision depends on it.
     #[n(20)]
     pub person: Option<String>,
-    /// The sources of the session, through its whole role chain. Absent before stored version 5.
+    /// The credentials and principals that the session derives from, through its whole chain of
+    /// roles. Absent if the session began before the store had version 5.
     #[n(21)]
     pub sources: Option<SessionSources>,
 }

@@ -4,7 +4,6 @@ use minicbor::{Decode, Encode};
 
 use super::{Entity, TagRecord};
 
-/// An instance profile.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct InstanceProfileRecord {
     /// Name, path, unique id (`AIPA…`).

@@ -17,7 +17,7 @@ pub struct KeyStoreLink {
     pub backing_key: BackingKey,
 }
 
-/// A key in a cluster, an external key manager or a token.
+/// A key in an HSM cluster, an external key manager or a PKCS#11 token.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum BackingKey {
     /// The handle of an HSM key. It is the same in restored clusters and after replication.
@@ -26,7 +26,7 @@ pub enum BackingKey {
     /// An XksKeyId.
     #[n(2)]
     External(#[n(0)] String),
-    /// Boxed, so that it does not enlarge the records of other keys.
+    /// A key in a PKCS#11 token. Boxed, so that it does not enlarge the records of other keys.
     #[n(3)]
     Token(#[n(0)] Box<TokenKey>),
 }
@@ -40,7 +40,7 @@ pub struct TokenKey {
     /// The DER SubjectPublicKeyInfo of a signing key; empty for a symmetric key.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub public_key: Vec<u8>,
-    /// The XksKeyId under which an existing key was adopted.
+    /// If the key already existed in the token, the XksKeyId by which CreateKey selected it.
     #[n(2)]
     pub offer: Option<String>,
 }
@@ -63,12 +63,13 @@ pub struct KeyStoreKeyRecord {
     pub key: KeyId,
 }
 
-/// The HSM key of a deleted KMS key, until the cluster or token has destroyed it.
+/// The backing key of a deleted KMS key. The record remains until the HSM cluster or token has
+/// destroyed the backing key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DiscardedHsmKeyRecord {
     #[cbor(n(0), with = "text")]
     pub key: KeyId,
-    /// 0 for a key in a token.
+    /// The handle of the key in an HSM cluster, or 0 for a key in a token.
     #[n(1)]
     pub handle: u64,
     /// The name of a key in a token.

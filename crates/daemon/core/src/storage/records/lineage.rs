@@ -1,15 +1,20 @@
 //! The lineage of a store: the spans that it descends from, which show whether it contains the
 //! changes of another store (docs/design/takeover.md).
+//!
+//! A *span* is the series of commits that one server process or cluster leader has made, and has a
+//! random ID. It is *open* until its end is recorded. A history is *settled* once an operator has
+//! adopted or discarded it, or the store has left it. Its changes then need no further decision.
 
 use minicbor::{Decode, Encode};
 
 use super::restores::JournalRecord;
 
-/// The most spans that a store remembers. An older snapshot counts as forked.
+/// The maximum number of spans that a store remembers. A snapshot from before the oldest of them
+/// cannot be recognized as an ancestor, so it counts as forked.
 const SPANS_MAX: usize = 1024;
-/// The most settled histories that it remembers.
+/// The maximum number of settled histories that a store remembers.
 const SETTLED_MAX: usize = 256;
-/// The most histories that a branch remembers having left.
+/// The maximum length of [`Branch::left`].
 const LEFT_MAX: usize = 64;
 
 /// A position within one span.
@@ -21,7 +26,8 @@ pub struct Progress {
     /// The number of a single server's commits.
     #[n(1)]
     pub sequence: u64,
-    /// The journal file whose intents follow those commits, or 0.
+    /// The number of a journal file, if the position also includes that file's intents, or 0.
+    /// Intents are commits of key material that are copied to the journal before they are made.
     #[n(2)]
     pub file: u64,
 }
@@ -37,10 +43,10 @@ pub struct Point {
     pub progress: Progress,
 }
 
-/// Another history, as it was when an operator resumed this one.
+/// A settled history, as it was when an operator resumed this store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Settled {
-    /// Its ID; zeros for the first one.
+    /// Its ID, which is all zeros for a domain's first history.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub history: [u8; 8],
     /// Its last change, unless its journal could not be read.
@@ -48,40 +54,43 @@ pub struct Settled {
     pub change: Option<Point>,
 }
 
-/// The history that began when the server started without the end of its journal, or in a moved folder.
+/// A history that the server began by itself, because it could not find the end of its journal, or
+/// because its data folder was moved.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Branch {
     /// Its ID.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub history: [u8; 8],
-    /// The histories that the store has left in this way since its last hold, the oldest first.
+    /// The histories that the store has left since its last hold because their journal's end was
+    /// missing, oldest first.
     #[n(1)]
     pub left: Vec<[u8; 8]>,
-    /// Whether an operator has vouched for the store.
     #[n(2)]
     pub state: BranchState,
 }
 
-/// Whether an operator has vouched for the store of a [`Branch`].
+/// Whether an operator has confirmed that the store of a [`Branch`] is the one to continue with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum BranchState {
-    /// Missing files may have changes that the store lacks, or the server may be a copy.
+    /// Not confirmed: missing journal files may have changes that the store lacks, or the server
+    /// may be a copy.
     #[n(0)]
     Unconfirmed,
-    /// An operator has kept the store.
+    /// An operator has chosen to continue with this store.
     #[n(1)]
     Confirmed,
 }
 
 impl Branch {
-    /// Returns whether it began without the end of a journal, and nobody has vouched for the store.
+    /// Returns whether the branch began because the end of a journal was missing, and no operator
+    /// has confirmed it.
     pub fn lacks_journal_end(&self) -> bool {
         self.state == BranchState::Unconfirmed && !self.left.is_empty()
     }
 
-    /// Returns whether it began in a moved folder, and nobody has confirmed that. A move leaves no
-    /// history behind.
+    /// Returns whether the branch began because the data folder was moved, and no operator has
+    /// confirmed it. A move is recognized by an empty `left`.
     pub fn is_unconfirmed_move(&self) -> bool {
         self.state == BranchState::Unconfirmed && self.left.is_empty()
     }
@@ -121,7 +130,9 @@ impl JournalRecord {
 
     /// Ends every open span at `progress`.
     pub fn close(&mut self, progress: Progress) {
-        // An earlier program may have made changes since its last span.
+        // A record without `ends` was written by an earlier release, which could make changes
+        // without an open span. If its last span is closed, add a span that covers any such
+        // changes.
         if let (None, Some(&(last, Some(_)))) = (&self.ends, self.writers.last()) {
             self.writers.push((last.wrapping_add(1), None));
         }
@@ -137,10 +148,12 @@ impl JournalRecord {
         }
     }
 
-    /// Begins `span`. At the limit, it forgets the oldest span other than `needed`.
+    /// Begins `span`. If there are then too many spans, forgets the oldest ones other than
+    /// `needed`, which is the span that wrote the journal's last file.
     pub fn open(&mut self, span: u64, needed: Option<u64>) {
         self.writers.push((span, None));
-        // Spans without a claim may accumulate, because only a claim knows which one the journal needs.
+        // Only the journal's writer knows which span is needed. Other callers get a higher limit,
+        // so that they are unlikely to forget that span.
         let limit = if needed.is_some() {
             SPANS_MAX
         } else {
@@ -179,7 +192,8 @@ impl JournalRecord {
         })
     }
 
-    /// Leaves the history `former`, whose journal then competes with that of `history`.
+    /// Leaves the history `former`, and begins the unconfirmed branch `history`. The journals of
+    /// the two histories then compete.
     pub fn begin_branch(&mut self, former: [u8; 8], history: [u8; 8]) {
         let mut left = self.branch.take().map_or(Vec::new(), |branch| branch.left);
         left.push(former);

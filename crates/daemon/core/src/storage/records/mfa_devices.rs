@@ -29,7 +29,7 @@ pub struct MfaDeviceRecord {
     /// The time step of the last accepted code, or 0. Codes of this and earlier steps are rejected.
     #[n(6)]
     pub last_step: u64,
-    /// How many steps its clock is ahead of the key process's.
+    /// How many time steps the device's clock is ahead of the key process's clock.
     #[n(7)]
     pub steps_ahead: i64,
     /// The number of wrong codes since the last correct one.

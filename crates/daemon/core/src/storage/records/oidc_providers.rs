@@ -10,7 +10,6 @@ use super::{Millis, TagRecord, text};
 /// A provider that an account created in IAM.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct OidcProviderRecord {
-    /// The account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
     /// The host and path of its URL, as they appear in its ARN.
@@ -49,7 +48,8 @@ pub struct OidcKeySetRecord {
     /// A JWK set.
     #[n(0)]
     pub set: String,
-    /// When a node last fetched it, give or take some hours. Absent before stored version 5.
+    /// When a node last fetched the set, accurate to some hours. Only stores of version 5 or later
+    /// have this field.
     #[n(1)]
     pub fetched: Option<Millis>,
 }

@@ -1,4 +1,7 @@
 //! The stored state of a server that was restored or replaced.
+//!
+//! A store's *lineage* is the list of the *spans* that it descends from, each the commits of one
+//! server process or cluster leader: see [`lineage`](super::lineage).
 
 use minicbor::{Decode, Encode};
 use strongroom_store::{Name, Table};
@@ -15,10 +18,11 @@ pub struct RestoreRecord {
     /// The ID of the history that began when an operator resumed the server. Absent until then.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub history: Option<[u8; 8]>,
-    /// The ID of the history that was restored, unless that was the first.
+    /// The ID of the history that was restored. Absent if it was the domain's first history.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub previous: Option<[u8; 8]>,
-    /// Absent after the restore of one backup, and for a copy or an accepted rollback.
+    /// Why the server went on hold. Absent after the restore of a backup without its journal, and
+    /// for a copied data folder or an accepted rollback.
     #[n(3)]
     pub cause: Option<HoldCause>,
 }
@@ -29,24 +33,26 @@ pub enum HoldCause {
     /// An operator chose a point of one journal, and discarded the other histories.
     #[n(0)]
     Chosen {
-        /// Whether that was its end. Otherwise its later changes are discarded.
+        /// Whether the chosen point was the end of that journal. If not, the journal's later
+        /// changes are discarded too.
         #[n(0)]
         is_end: bool,
         /// The newest history that the operator could have chosen instead.
         #[cbor(n(1), with = "minicbor::bytes")]
         newest: [u8; 8],
     },
-    /// The store was behind its journal, or lost, and has taken all of its changes without an operator.
+    /// The store was behind its journal, or lost, and the server has applied all of the journal's
+    /// changes without an operator.
     #[n(1)]
     CaughtUp,
-    /// It is behind, and could not catch up.
+    /// The store is behind its journal, and could not catch up.
     #[n(2)]
     Behind,
-    /// It has changes that the journal lacks, and lacks some of the journal's.
+    /// The store and the journal each have changes that the other lacks.
     #[n(3)]
     Forked,
-    /// An operator asked for the end of a journal and has discarded nothing, or the server has found
-    /// its original running.
+    /// An operator restored a journal up to its end and has discarded nothing, or the server is a
+    /// copy that has found its original running.
     #[n(4)]
     Following,
 }
@@ -65,7 +71,9 @@ impl HoldRequest {
     pub fn cause(self, last: Option<&RestoreRecord>) -> Option<HoldCause> {
         match self {
             Self::Begin(cause) => cause,
-            // The store may be a copy, which must not follow the journal unasked.
+            // Keep the cause of a hold that is still in force, except for these two causes. They
+            // would let the server apply the journal's changes without an operator, but the marker
+            // may mean that the store is a copy.
             Self::Stay => last
                 .filter(|last| last.history.is_none())?
                 .cause
@@ -84,35 +92,41 @@ impl RestoreRecord {
 /// The store's lineage, and the backup journal of its present history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct JournalRecord {
-    /// The ID of each span, the newest last, with the sequence at which it ended.
+    /// The ID of each span, the newest last, with the sequence number of its last commit. The
+    /// number is `None` while the span is open.
     #[n(0)]
     pub writers: Vec<(u64, Option<u64>)>,
-    /// When a standby was promoted, if one was.
+    /// When a standby was promoted in place of this server, if one was.
     #[n(1)]
     pub ended: Option<Millis>,
-    /// The history that the last promotion of this store has replaced; zeros for the first one.
+    /// The ID of the history that this store replaced when it was last promoted. A domain's first
+    /// history has an ID of all zeros.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub replaced: Option<[u8; 8]>,
-    /// The folder or bucket of the last writer.
+    /// The backup target (a folder or bucket) to which the journal was last written.
     #[n(3)]
     pub target: Option<String>,
-    /// The ends of spans that a sequence does not describe. Absent if the record was last written by
-    /// a program that begins no span before a change.
+    /// The exact ends of the spans for which the sequence number in `writers` is not enough, as in
+    /// a cluster. Absent if the record was last written by an earlier release, which can make
+    /// changes without an open span.
     #[n(4)]
     pub ends: Option<Vec<Point>>,
     /// The other histories that an operator has adopted or discarded, or that the store has left.
     #[n(5)]
     pub settled: Option<Vec<Settled>>,
-    /// The number at which the journal continued after its target last lacked files.
+    /// The file number at which the journal continued the last time that files were missing from
+    /// its target.
     #[n(6)]
     pub first_file: Option<u64>,
-    /// If present, its history replaces that of the [`RestoreRecord`] for the journal and backups.
+    /// If present, the journal and backups use the branch's history instead of the history in the
+    /// [`RestoreRecord`].
     #[n(8)]
     pub branch: Option<Branch>,
     /// The history that was live when this store, or one that it descends from, became a copy.
     #[cbor(n(9), with = "minicbor::bytes")]
     pub copy_of: Option<[u8; 8]>,
-    /// When a server without a journal found another history, unless an operator has resumed it since.
+    /// When this server, running without a journal, found a competing history in its backup target.
+    /// Cleared when an operator resumes the server.
     #[n(10)]
     pub fork_found: Option<Millis>,
 }

@@ -7,7 +7,7 @@ use strongroom_base::id::{AccountId, Region};
 use super::histogram::Histogram;
 use super::{Millis, text};
 
-/// A metric, of a key or of an HSM.
+/// A metric that the server publishes, or the marker for a custom metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum MetricKind {
@@ -67,7 +67,6 @@ pub enum MetricKind {
 /// The name of a custom metric.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct CustomName {
-    /// The namespace.
     #[n(0)]
     pub namespace: String,
     /// The metric name.
@@ -120,7 +119,6 @@ pub struct DimensionRecord {
     /// The dimension.
     #[n(0)]
     pub name: MetricDimension,
-    /// Its value.
     #[n(1)]
     pub value: String,
 }
@@ -131,10 +129,8 @@ pub struct SeriesRecord {
     /// The account that may see it.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// The Region.
     #[cbor(n(1), with = "text")]
     pub region: Region,
-    /// The metric.
     #[n(2)]
     pub metric: MetricKind,
     /// The dimensions, in their order.

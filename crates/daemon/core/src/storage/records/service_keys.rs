@@ -8,7 +8,7 @@ pub struct ServiceKeyRecord {
     /// The service's principal, such as `s3.amazonaws.com`.
     #[n(0)]
     pub principal: String,
-    /// Its exported key token.
+    /// Its key token: the key, encrypted by the key process.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub token: Vec<u8>,
 }

@@ -1,4 +1,7 @@
 //! The stored form of the space that accounts have used in a nearly full etcd.
+//!
+//! Each account may use only a *share* of the space that is left: see
+//! `repository/space_shares/ledger.rs`.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;

@@ -8,14 +8,15 @@ use strongroom_store::{Name, Table};
 
 use super::{Millis, records};
 
-/// A serving standby reports every minute.
+/// How long a standby may go without a report before it counts as silent. A serving standby reports
+/// the last uses of keys and credentials every minute.
 const SILENCE_MAX: Duration = Duration::from_secs(3 * 60);
 
 /// The listed standbys, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct StandbysRecord(#[n(0)] pub Vec<ServingStandby>);
 
-/// One standby. Its times are those of the main site.
+/// One standby. The times in this record are read from the main site's clock.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ServingStandby {
     /// The id of its data folder. A copy of the folder has a different id.
@@ -24,7 +25,8 @@ pub struct ServingStandby {
     /// Its host name.
     #[n(1)]
     pub name: String,
-    /// When it was listed. It serves only once its own store lists it.
+    /// When it was added to this list. The standby serves only once the journal has brought this
+    /// entry to its own store.
     #[n(2)]
     pub since: Millis,
     /// When it was promoted, or an operator declared it gone.
@@ -36,7 +38,8 @@ pub struct ServingStandby {
     /// When the last report was read.
     #[n(5)]
     pub heard: Millis,
-    /// Set when the main site is sealed with `seal`, and cleared when it serves again.
+    /// When an operator sealed the main site with `strongroom seal`, which stops the standby too.
+    /// Cleared when the main site serves again.
     #[n(6)]
     pub halted: Option<Millis>,
 }
@@ -49,7 +52,8 @@ impl StandbysRecord {
 }
 
 impl ServingStandby {
-    /// Returns whether it may have uses that it has not reported.
+    /// Returns whether the standby's report is overdue, so that it may have used keys or
+    /// credentials without the main site knowing.
     pub fn is_silent(&self, now: UnixMillis) -> bool {
         let silence = Duration::from_millis(now.0.abs_diff(self.heard.0));
         self.until.is_none() && silence > SILENCE_MAX

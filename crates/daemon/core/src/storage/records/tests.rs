@@ -43,7 +43,7 @@ fn key() -> KeyRecord {
     }
 }
 
-/// A key with all that a key can have.
+/// A key with most optional fields set.
 fn full_key() -> KeyRecord {
     KeyRecord {
         state: KeyState::PendingReplicaDeletion,
@@ -75,7 +75,7 @@ fn full_key() -> KeyRecord {
     }
 }
 
-/// As the first version wrote it, when keys had no more than this.
+/// The bytes are those of the first release, whose key records had only these fields.
 #[test]
 fn the_oldest_key_records_are_still_read() {
     let golden = concat!(
@@ -185,7 +185,7 @@ fn newer_versions_and_other_bytes_are_refused() {
     assert_eq!(AliasRecord::from_bytes(&key().to_bytes()), Err(Unreadable));
 }
 
-/// A grant with all that a grant can have, though no request can ask for all of it.
+/// A grant with every optional field set, although no request can combine them all.
 fn grant() -> GrantRecord {
     let context = |key: &str| Some(BTreeMap::from([(key.to_owned(), "v".to_owned())]));
     let account = "123456789012".parse().unwrap();
@@ -354,7 +354,7 @@ fn series_record_bytes_do_not_change() {
     );
 }
 
-/// Clients keep the id, and expect it when they ask for the grant again.
+/// Clients store the id of a named grant, and expect the same id when they repeat CreateGrant.
 #[test]
 fn the_id_of_a_named_grant_does_not_change() {
     let key = "arn:aws:kms:us-east-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab";

@@ -33,7 +33,7 @@ fn denial_record_bytes_do_not_change() {
         "8182616b816176",
     );
     assert_eq!(hex::encode(&record.to_bytes()), golden);
-    // Messages are filled up with zeros.
+    // Encoded messages are padded with zeros, which decoding must ignore.
     let padded = hex::decode(&format!("{golden}0000")).unwrap();
     assert_eq!(DenialRecord::from_bytes(&padded), Ok(record));
 }

@@ -31,7 +31,8 @@ fn session() -> SessionRecord {
     }
 }
 
-/// Tokens outlive an upgrade: those that know no second factor and no role, too.
+/// Session tokens stay in use across an upgrade, so tokens without the fields `second_factor` and
+/// `role` must still decode.
 #[test]
 fn what_session_tokens_say_does_not_change() {
     let golden = "018b616141018203816175616e0102f4f6808080";
