@@ -1,5 +1,8 @@
-//! Typed records on top of the sealed store, with caches that a commit invalidates before it
+//! Typed records on top of the encrypted store, with caches that a commit invalidates before it
 //! returns.
+//!
+//! The *outbox* holds the audit records of changes. Each is committed together with its change, and
+//! stays there until it has been written to the audit log.
 
 mod audit_keys;
 mod buckets;
@@ -102,7 +105,6 @@ pub struct AliasName {
     /// The owning account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
-    /// The Region.
     #[cbor(n(1), with = "text")]
     pub region: Region,
     /// The name, `alias/…`.
@@ -159,15 +161,17 @@ pub struct Changes {
     /// Audit records by event id, which [`Changes::with_outbox`] adds to the transaction.
     outbox: Vec<(String, Vec<u8>)>,
     uses_reserve: bool,
-    /// Whether the changes contain key material that was not yet offered to the journal.
+    /// Whether the changes contain key material that must still be copied to the journal.
     needs_copy: bool,
-    /// Keeps the changes in the journal until they are committed.
+    /// While this value exists, every new journal file includes the changes, although they are not
+    /// committed yet.
     intent: Option<Intent>,
     copied_bytes: usize,
     reservation: Reservation,
 }
 
-/// A cached record that a commit replaces. Other nodes receive it, so never reuse a number.
+/// A cached record that a commit replaces. This type is sent to other nodes, which may run another
+/// release, so never reuse the number of a variant.
 #[derive(Encode, Decode)]
 enum Invalidation {
     #[n(0)]
@@ -243,7 +247,8 @@ impl Repository {
         }
     }
 
-    /// Has the anchor issue a new statement for the current state of the store.
+    /// Writes a new statement to the anchor: an authenticated summary of the current state of the
+    /// store and of `hsm.seal`.
     pub(crate) async fn renew_statement(&self) -> Result<(), Failure> {
         self.store.renew_statement().await?;
         Ok(())
@@ -259,7 +264,8 @@ impl Repository {
         self.is_disk_full() || self.nodes().is_some_and(|nodes| nodes.is_full())
     }
 
-    /// Returns whether the disk has room only for [`Changes::using_reserve`].
+    /// Returns whether the disk is so full that only commits marked with [`Changes::using_reserve`]
+    /// are accepted.
     pub(crate) fn is_disk_full(&self) -> bool {
         self.store.is_full()
     }
@@ -463,7 +469,8 @@ impl Repository {
             .without_versions())
     }
 
-    /// Lists the audit records that are not yet in the audit log. The order is not chronological.
+    /// Lists the outbox entries that this node must write to its audit log. The order is not
+    /// chronological.
     pub fn outbox(&self, after: Option<&Cursor>, limit: usize) -> Result<OutboxPage, Failure> {
         let page = self.store.scan_each(Table::Outbox, &[], after, limit)?;
         let mut found = OutboxPage {
@@ -491,8 +498,9 @@ impl Repository {
         Ok(page.records.len())
     }
 
-    /// Returns whether `cursor` belongs to this list of keys or aliases. A marker from another
-    /// account, Region or list must be rejected.
+    /// Returns whether `cursor` belongs to the list of keys or aliases in `table` for this account
+    /// and Region. A client's pagination marker from another account, Region or list must be
+    /// rejected.
     pub fn is_cursor_of(
         &self,
         table: Table,
@@ -581,7 +589,7 @@ impl Repository {
         let nodes = self.nodes();
         let revokes = self.has_journal() && changes.is_uncopied_revocation();
         let committing = pin!(async {
-            // A standby may have taken over during the wait.
+            // Check again: a standby may have been promoted while this commit waited in the queue.
             self.check_change(&changes)?;
             if self.needs_span(&changes) {
                 Box::pin(self.ensure_span()).await?;
@@ -657,8 +665,9 @@ impl Repository {
             .wrapping_add(replayed)
     }
 
-    /// Returns whether a read since the counter was `seen` may have overlapped a change. It first
-    /// waits for the changes in progress, so that a second read sees their result.
+    /// Returns whether any change has ended since [`Repository::changes`] returned `seen`, in which
+    /// case reads since then may have overlapped it. Waits first for the changes in progress, so
+    /// that repeated reads see their result.
     pub(crate) async fn have_changed_since(&self, seen: u64) -> bool {
         self.changing.settle().await;
         if let Some(nodes) = self.nodes() {
@@ -759,13 +768,14 @@ impl Repository {
         self.views.note_change(Changed::Key(name));
     }
 
-    /// Returns a number that grows with every commit that is [`Changes::revising`] `group`.
+    /// Returns the revision of `group`: a number that grows with every commit that names the group
+    /// with [`Changes::revising`]. A group is any set of records to which a service gives a name.
     pub fn revision(&self, group: &str) -> u64 {
         self.revisions.get(group)
     }
 
-    /// Returns the members that changed `group` after the revision `from`, up to and including `to`.
-    /// Returns `None` if this node does not know all of them.
+    /// Returns the members of `group` that changed after the revision `from`, up to and including
+    /// `to`. Returns `None` if this node does not know all of them.
     pub fn revised_members(&self, group: &str, from: u64, to: u64) -> Option<Vec<Vec<u8>>> {
         self.revisions.members(group, from, to)
     }
@@ -1104,7 +1114,8 @@ impl Changes {
         ))
     }
 
-    /// Notifies the views on every node that `member` of `group` has changed.
+    /// Notifies every node that `member` of `group` has changed. Each node updates its [`views`],
+    /// and drops the entry that [`Repository::member`] has cached.
     pub fn indexing(self, group: &str, member: &[u8]) -> Self {
         self.touching(Invalidation::Member(group.to_owned(), member.to_vec()))
     }

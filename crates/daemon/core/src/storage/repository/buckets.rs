@@ -1,5 +1,6 @@
 //! Stores S3 buckets, and caches them with their compiled policies, because every object request
-//! needs one. The index of an account's buckets is updated in the same commit.
+//! needs its bucket's policy. The index of an account's buckets is updated in the same commit as
+//! the bucket.
 
 use std::sync::Arc;
 

@@ -28,10 +28,11 @@ pub(super) enum Change {
 }
 
 /// The cached counts.
-// INVARIANT: a cached count lacks only changes that began while it was cached. Each such change
-// carries the count's number, and is applied when it ends. Any other change invalidates the count
-// when it ends. That includes a count whose scan is still running, because the scan may or may not
-// have seen the change.
+// INVARIANT: a cached count lacks only changes that began while it was cached. Each count has a
+// unique number. A change remembers the number of the count that was cached when the change began,
+// and is applied at its end if that count is still cached. Any other change invalidates the count
+// when it ends. That also invalidates a count whose scan is still running, because the scan may or
+// may not have seen the change.
 #[derive(Default)]
 pub(super) struct Counts {
     known: Mutex<Known>,
@@ -40,7 +41,7 @@ pub(super) struct Counts {
 #[derive(Default)]
 struct Known {
     counts: HashMap<Counted, Count>,
-    /// The number of the newest count. Numbers are unique.
+    /// The unique number that identifies the newest [`Count`].
     newest: u64,
 }
 
@@ -62,7 +63,8 @@ impl Counts {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the cached count, or the number to pass to `keep` after a scan.
+    /// Returns the cached count. On a miss, returns the number that identifies the new count, which
+    /// the caller passes to `keep` after scanning the records.
     fn get(&self, counted: &Counted) -> Result<usize, u64> {
         let mut known = self.lock();
         let count = known.counts.get(counted);

@@ -43,9 +43,11 @@ pub(super) struct Damage {
 
 #[derive(Clone)]
 struct Damaged {
-    /// The leading components that are known. A stored key is a hash, and reveals none.
+    /// The leading components of the record's name, as far as they are known. The stored key is a
+    /// hash, so the name cannot be read from it.
     name: Name,
-    /// Repeats the decoding that the reader needed.
+    /// Returns whether a row decodes as the type that the failed read expected. It shows whether
+    /// the record was repaired.
     decodes: fn(&Row) -> bool,
     /// The tables that [`Repository::identify_damage`] has searched for its name.
     searched: Vec<Table>,
@@ -133,11 +135,12 @@ impl Repository {
         Ok(all)
     }
 
-    /// Reads a record that its writer can rebuild, and returns the version that a write must
-    /// expect. A record that does not decrypt is `(Expect::At(_), None)`. A record in a newer
-    /// format is still an error.
+    /// Reads a record that the caller can rebuild if it is damaged, and returns it with the version
+    /// that a write must expect. A record that does not decrypt is returned as
+    /// `(Expect::At(_), None)`. A record in a newer format is still an error.
     pub fn read_replaceable<R: Record>(&self, name: &Name) -> Result<(Expect, Option<R>), Failure> {
-        // Read first, so that a write in between causes a conflict.
+        // Read the version before the record. If the record is written in between, the caller's
+        // write then conflicts instead of overwriting it.
         let current = self.store.expect_current(name);
         match self.read(name) {
             Ok(Some(stored)) => Ok((Expect::At(stored.version), Some(stored.record))),
@@ -147,13 +150,15 @@ impl Repository {
         }
     }
 
-    /// Decrypts one page of `table` to note its damaged rows, and returns where the next begins.
+    /// Decrypts one page of `table` to note its damaged rows, and returns the cursor of the next
+    /// page.
     pub fn find_damage(
         &self,
         table: Table,
         after: Option<&Cursor>,
     ) -> Result<Option<Cursor>, Failure> {
-        // The head is not a record, and `audit_records_lost` reports the outbox.
+        // `Head` holds a replica's position in the shared store, not a record. Damage in the outbox
+        // has its own condition, `audit_records_lost`.
         if matches!(table, Table::Head | Table::Outbox) {
             return Ok(None);
         }
@@ -247,16 +252,18 @@ impl Repository {
             findings.push(Condition::RecordDamaged.found(cause, remedy));
         }
         if findings.len() < known.len() {
-            // They were built without the repaired records.
+            // Some records were repaired. The views and the index of timers were built without
+            // them, so rebuild both.
             self.views.clear();
             self.timers.note_all_changed();
         }
         findings
     }
 
-    /// Searches `source` for the names of damaged records in `target`, or in any table. `leading`
-    /// returns the leading components that a record of `source` suggests. Each damaged record is
-    /// searched for once, so this usually reads nothing.
+    /// Tries to recover the names of the damaged records in the table `target`, or in any table if
+    /// it is `None`. Stored keys are hashes, so names must be guessed: `leading` derives the
+    /// leading components of a candidate name from each record of the table `source`. `source` is
+    /// searched only once for each damaged record, so this usually reads nothing.
     pub async fn identify_damage<R: Record, const N: usize>(
         &self,
         target: Option<Table>,
@@ -308,7 +315,8 @@ impl Repository {
         self.decode(place.as_bytes(), &|| Name::new(table, leading), row)
     }
 
-    /// Notes the damaged rows among `names`. A commit can delete rows that nothing has read.
+    /// Notes the damaged rows among `names`, which a failed commit tried to delete. A commit can
+    /// delete rows without reading them, so no read may have noted their damage.
     pub(super) fn note_damage_among(&self, names: Vec<Name>) {
         for name in names {
             if let Ok(key) = self.store.store_key(&name)
@@ -335,8 +343,9 @@ impl Repository {
     }
 
     fn note_damage(&self, key: &[u8], name: Name, decodes: fn(&Row) -> bool) {
-        // Without proofs of absence, names that never existed also read as damaged. The condition
-        // `store_damaged` reports that.
+        // If the engine cannot tell an absent row from a lost one, even names that never existed
+        // read as damaged. The condition `store_damaged` reports that state, so note no single
+        // record.
         if !self.health().absence_proved {
             return;
         }
@@ -344,7 +353,8 @@ impl Repository {
         if let Some(damaged) = damage.get_mut(key) {
             return damaged.extend_name(&name);
         }
-        // Lists omit a damaged access key, so its cached copy must no longer authenticate.
+        // Lists omit a damaged access key, so an administrator would not see it. Its cached copy
+        // must therefore stop authenticating.
         if name.table() == Table::AccessKeys {
             self.access_keys.clear();
         }
@@ -377,8 +387,8 @@ impl Repository {
 }
 
 impl Damage {
-    /// Returns the keys and tables of the records for which `source` may have a name of `length`
-    /// components.
+    /// Returns the stored keys and tables of the damaged records in `target` for which `source` has
+    /// not been searched yet, and whose known name has fewer than `length` components.
     fn unsearched(
         &self,
         target: Option<Table>,

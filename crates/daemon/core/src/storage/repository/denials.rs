@@ -9,7 +9,8 @@ use crate::storage::records::{DenialRecord, Record};
 
 /// The purpose label that the encryption is bound to.
 const PURPOSE: &[u8] = b"authorization message";
-/// The padded length of the plaintext. Proxies accept 4 KiB of headers in total.
+/// The padded length of the plaintext. It keeps the encoded message within the 4 KiB of headers
+/// that proxies accept in total.
 const MESSAGE_BYTES: usize = 1800;
 
 impl Repository {

@@ -1,6 +1,6 @@
 //! The keys that lack imported material because it has expired. A key's own record does not
-//! distinguish an expiry from a requested deletion. The table grants and revokes nothing, so it
-//! needs no stored version.
+//! distinguish an expiry from a requested deletion. The table grants and revokes nothing, so
+//! earlier releases can safely ignore it, and using it requires no new store version.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
@@ -16,7 +16,6 @@ use crate::storage::scan::{Listed, RECORDS_AT_ONCE};
 /// stale, and readers must check the key.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ExpiredKeyRecord {
-    /// The key.
     #[n(0)]
     pub key: KeyName,
     /// When its material expired.
@@ -27,7 +26,7 @@ pub struct ExpiredKeyRecord {
 records!(ExpiredKeyRecord);
 
 impl Repository {
-    /// Reads one page of the expiries of one account, or of all.
+    /// Reads one page of the expiry records of `account`, or of all accounts if it is `None`.
     pub fn list_expired_keys(
         &self,
         account: Option<&AccountId>,
@@ -56,7 +55,7 @@ impl Repository {
         Ok(changes.put(name, expect, &ExpiredKeyRecord { key, time }))
     }
 
-    /// Adds the removal of the expiry of `key` to `changes`, if it has one.
+    /// Adds to `changes` the removal of the expiry record of `key`, if there is one.
     pub(crate) fn remove_expiry(
         &self,
         changes: Changes,

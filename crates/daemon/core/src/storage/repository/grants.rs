@@ -30,7 +30,7 @@ const KEPT_GRANTS_MAX: usize = 64;
 const KEPT_BYTES_MAX: usize = 16 * 1024;
 /// The page size for reading the grants of a grantee that has too many to cache.
 const READ_AT_ONCE: usize = 256;
-/// The number of grants per commit when grants that predate the index by grantee are added to it.
+/// The number of grants that [`Repository::index_grantees`] reads for each commit.
 pub const INDEXED_AT_ONCE: usize = 200;
 
 /// A retiring principal whose grants are listed.
@@ -120,7 +120,8 @@ impl Repository {
     }
 
     /// Returns the grant on `key` with this name and these terms, or `None` if there is none or the
-    /// terms have no name. Older grants have random ids, so only the index finds them.
+    /// terms have no name. The id of a named grant is derived from its terms, but grants from
+    /// earlier releases have random ids, so only the index finds those.
     pub fn named_grant(
         &self,
         key: &KeyName,
@@ -288,9 +289,9 @@ impl Repository {
     ///
     /// # Errors
     /// LimitExceededException if its key already has `grants_max` grants.
-    // The count is a separate record. It is exact because every change to a key's grants rewrites
-    // it, and cheap because nothing else is read. It is never deleted before its key: a recreated
-    // count could repeat a version that a concurrent commit still expects.
+    // The number of grants is kept in a separate record. It is exact because every change to a
+    // key's grants rewrites it, and it saves listing the grants. The record is never deleted before
+    // its key: a recreated record could repeat a version that a concurrent commit still expects.
     pub fn add_grant(
         &self,
         changes: Changes,
@@ -333,7 +334,8 @@ impl Repository {
         let mut changes = changes.put_grant_count(key, expect, GrantCountRecord { grants: left });
         for grant in grants {
             changes = changes.delete_grant(grant);
-            // A grant that predates the index can be removed even while the index is incomplete.
+            // A grant that predates the index by grantee may not be in that index yet, and must
+            // still be removable. Delete its entry only if there is one.
             if self
                 .read::<GrantReference>(&grantee_store_name(grant))?
                 .is_some()

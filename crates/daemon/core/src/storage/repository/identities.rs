@@ -32,7 +32,6 @@ const SESSION_PURPOSE: &[u8] = b"session token";
 /// The account and name of an entity. Its kind follows from the table in which it is looked up.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct EntityName {
-    /// The account.
     #[cbor(n(0), with = "text")]
     pub account: AccountId,
     /// The name in lower case: names are unique without regard to case.
@@ -474,7 +473,9 @@ fn id_store_name(id: &str) -> Name {
 }
 
 impl Repository {
-    /// Returns the name and version of a row that exists for as long as the access key or role `id`.
+    /// Returns the name and version of a row that exists exactly as long as the access key or role
+    /// `id` exists. A commit can rely on that row to make sure that the credential has not been
+    /// deleted.
     pub(crate) fn credential_row(&self, id: &str) -> Result<Option<(Name, u64)>, Failure> {
         for name in [super::access_key_store_name(id), id_store_name(id)] {
             if let Expect::At(version) = self.store.expect_current(&name)? {

@@ -1,5 +1,8 @@
 //! Copies key material to the backup journal before it is committed, and revocations before they are
 //! acknowledged (docs/design/journal.md).
+//!
+//! Key material is copied as an *intent*: the commit itself, which every journal file includes
+//! until the commit is made.
 
 use std::sync::Arc;
 
@@ -17,19 +20,20 @@ use crate::threads::{scope, uncopied};
 
 /// The most commits that [`Repository::uncopied`] returns.
 const UNCOPIED_MAX: usize = 10 * SCAN_ENTRIES_MAX;
-/// How many of their rows one commit removes. It fits a transaction of etcd.
+/// The number of rows that one commit removes. That many fit into a transaction of etcd.
 const REMOVED_ROWS_MAX: usize = 100;
 
 impl Changes {
-    /// Marks changes that add key material or a secret value. Only [`Repository::commit`] accepts
-    /// them.
+    /// Marks changes that add key material or a secret value, so that they are copied to the
+    /// journal before they are committed. Only [`Repository::commit`] accepts such changes.
     pub fn with_key_material(mut self) -> Self {
         self.needs_copy = true;
         self
     }
 
-    /// Returns whether the changes may revoke access and were not copied to the journal. Creating a
-    /// record counts as a revocation only in an operation that may use the reserve.
+    /// Returns whether the changes may revoke access and were not copied to the journal. Normally
+    /// only replacing or deleting a record counts. If the changes may use the disk space that is
+    /// reserved for revoking access, creating a record counts too.
     pub(super) fn is_uncopied_revocation(&self) -> bool {
         self.intent.is_none()
             && match self.uses_reserve {
@@ -63,13 +67,14 @@ impl Repository {
         self.journal.get().is_some()
     }
 
-    /// Returns the keys that authenticate journal files. Do not commit through the result.
+    /// Returns the store, whose keys authenticate journal files. Do not commit through the result.
     pub fn journal_keys(&self) -> &SealedStore {
         &self.store
     }
 
-    /// Waits until the journal has `changes`, if they have key material. [`Self::commit`] does that
-    /// too; call it first to wait outside a lock. Afterwards, add only audit records.
+    /// Waits until the journal has `changes`, if they contain key material. [`Self::commit`] does
+    /// this too, so call it beforehand only to avoid waiting while holding a lock. Afterwards, add
+    /// nothing but audit records to the changes, because the journal's copy lacks later additions.
     pub async fn copy_key_material(&self, mut changes: Changes) -> Result<Changes, Failure> {
         if !std::mem::take(&mut changes.needs_copy) {
             return Ok(changes);
@@ -109,15 +114,17 @@ impl Repository {
         let mut restrictions = Activity::Lead.forbidden_by().iter();
         !restrictions.any(|restriction| match restriction {
             Restriction::Sealed => false,
-            // The writer must still store the promotion that the server has seen.
+            // A server that has just seen a standby's promotion stays the writer until the
+            // promotion is in its store, because the writer is what records it there.
             Restriction::Superseded => self.has_stored_promotion(),
             other => self.is(*other),
         })
     }
 
-    /// Returns whether this is a single server that has caught up with its journal without an
-    /// operator. It continues the journal in a folder of its own, unless it is a copy or another
-    /// server continues it.
+    /// Returns whether this server journals its changes although it is on hold. That applies to a
+    /// single server that has caught up with its journal without an operator. It continues the
+    /// journal in a separate folder of the backup target, unless it turns out to be a copy or
+    /// another server continues the journal.
     pub fn journals_hold(&self) -> bool {
         self.hold_cause() == Some(HoldCause::CaughtUp)
             && self.has_journal()
@@ -128,7 +135,8 @@ impl Repository {
 
     /// Returns whether this server's commits are copied to the journal.
     pub(super) fn copies_changes(&self) -> bool {
-        // In this order, so that the end of a hold between the two is not missed.
+        // Check the hold first. In the other order, a hold that ends between the two checks would
+        // make both false.
         self.journals_hold() || self.writes_journal()
     }
 
@@ -142,7 +150,8 @@ impl Repository {
         }
     }
 
-    /// As [`Self::flush_journal`], but returns whether this server has stored such a file.
+    /// Waits briefly for a journal file with all earlier commits, and returns whether this server
+    /// has stored one. Unlike [`Self::flush_journal`], it does nothing on hold.
     pub(crate) async fn copy_to_journal(&self) -> bool {
         match self.journal.get() {
             Some(journal) => self.writes_journal() && flush(journal).await,
@@ -154,16 +163,18 @@ impl Repository {
     /// the response and without holding locks, if [`scope::take_revocation`] returns true.
     ///
     /// # Errors
-    /// Fails if a standby has taken over without the revocation. A target that fails, or in which
-    /// another history is live, is not an error, but is reported to [`uncopied::watch`].
+    /// Fails if a standby has taken over without the revocation. It is not an error if the backup
+    /// target fails, or if another history is live in it. Both cases are reported to
+    /// [`uncopied::watch`] instead.
     pub async fn copy_revocation(&self) -> Result<(), Failure> {
         let Some(journal) = self.journal.get() else {
             return Ok(());
         };
         // Boxed, so that it does not enlarge the future of every call.
         if self.copies_changes() && Box::pin(flush(journal)).await {
-            // These are not counted, because no later file would clear the count. `resume` lists
-            // them instead.
+            // If another history is live, a recovery would ignore this copy, so report the
+            // revocation as uncopied. It is not added to the journal's count, because no later file
+            // would clear it. `resume` lists such revocations instead.
             if journal.is_passed_over() {
                 uncopied::note();
             }
@@ -218,7 +229,8 @@ impl Repository {
         }
     }
 
-    /// Removes `rows`, which were listed before the snapshot of a stored file.
+    /// Removes `rows` of [`Self::uncopied`]. They must have been listed before the snapshot of a
+    /// journal file that is now stored, so that the file contains their commits.
     pub async fn forget_uncopied(&self, rows: &[Cursor]) -> Result<(), Failure> {
         for rows in rows.chunks(REMOVED_ROWS_MAX) {
             let mut changes = Changes::default().using_reserve();

@@ -1,5 +1,6 @@
-//! The index of the keys in custom key stores, which the deletion of a key updates, and the cache in
-//! which the KMS service keeps the stores.
+//! The index of the keys in each custom key store, and the cache in which the KMS service keeps the
+//! stores. The index is in the core because the core updates it when it deletes a key. In this
+//! file, *store* means a custom key store.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -63,8 +64,8 @@ impl KeyStoreName {
 }
 
 impl Repository {
-    /// Returns the cached store, or calls `read`. Every commit that changes it must name it with
-    /// [`Changes::invalidating_key_store`].
+    /// Returns the cached store, or calls `read`. Every commit that changes the store must name it
+    /// with [`Changes::invalidating_key_store`].
     pub fn cached_key_store<V: Any + Send + Sync>(
         &self,
         name: &KeyStoreName,
@@ -130,7 +131,8 @@ impl Changes {
         )
     }
 
-    /// Removes a deleted key from its store, if it has one, and discards its HSM key.
+    /// Removes a deleted key from its store, if it has one. If KMS generated the backing key in an
+    /// HSM or token, also records that the backing key is to be destroyed.
     pub(crate) fn leave_key_store(self, key: &KeyRecord) -> Self {
         let Some(link) = &key.key_store else {
             return self;
@@ -164,7 +166,9 @@ impl Changes {
     }
 }
 
-/// An external key can belong to only one KMS key of a store, so its id names the entry.
+/// Returns the name of the key's entry in the index of its store: the id of its external key if it
+/// has one, and otherwise its own id. A second KMS key for the same external key therefore
+/// conflicts.
 fn member<'k>(key: &'k KeyRecord, link: &'k KeyStoreLink) -> &'k str {
     link.backing_key.external_id().unwrap_or(key.id.as_str())
 }

@@ -1,4 +1,5 @@
-//! Caches records whose types only their services know.
+//! Caches records whose types only their services know. A service identifies such a record as a
+//! *member* of a *group*, and chooses both names.
 
 use std::any::Any;
 use std::hash::Hash;
@@ -16,8 +17,8 @@ use crate::storage::secrets::SecretName;
 pub(super) type Erased = dyn Any + Send + Sync;
 
 impl Repository {
-    /// Returns the cached `member` of `group`, or calls `read`. Every commit that changes it must
-    /// name it with [`Changes::indexing`], which reaches all nodes.
+    /// Returns the cached `member` of `group`, or calls `read`. Every commit that changes the
+    /// member must name it with [`Changes::indexing`], which invalidates it on all nodes.
     pub fn member<V: Any + Send + Sync>(
         &self,
         group: &str,
@@ -27,8 +28,8 @@ impl Repository {
         cached_erased(&self.members, &cache_key(group, member), read)
     }
 
-    /// Returns the cached trails of `account`, or calls `read`. Every commit that changes one must
-    /// name the account with [`Changes::invalidating_trails`].
+    /// Returns the cached trails of `account`, or calls `read`. Every commit that changes a trail
+    /// must name the account with [`Changes::invalidating_trails`].
     pub fn cached_trails<V: Any + Send + Sync>(
         &self,
         account: &AccountId,
@@ -37,8 +38,8 @@ impl Repository {
         cached_erased(&self.data_trails, account, read)
     }
 
-    /// Returns the cached secret, or calls `read`. Every commit that changes it must name it with
-    /// [`Changes::invalidating_secret`].
+    /// Returns the cached secret, or calls `read`. Every commit that changes the secret must name
+    /// it with [`Changes::invalidating_secret`].
     pub fn cached_secret<V: Any + Send + Sync>(
         &self,
         name: &SecretName,

@@ -16,7 +16,6 @@ const KIND: &str = "mfa";
 /// The account and name that identify a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceName {
-    /// The account.
     pub account: AccountId,
     /// Its path and name, `/name` or `/…/name`.
     pub name: String,

@@ -13,7 +13,8 @@ impl Repository {
         self.read_replaceable(&key_store_name(Table::Keys, name))
     }
 
-    /// Adds `record` and its timer to `changes`, whatever the key's record was before.
+    /// Adds writes of `record` and its timer to `changes`. Unlike [`Repository::change_key`], it
+    /// does not need the key's previous record.
     pub fn replace_key(
         &self,
         changes: Changes,

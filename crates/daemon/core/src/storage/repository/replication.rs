@@ -13,13 +13,16 @@ use crate::failure::{Cause, Failure};
 use crate::nodes::{LinkError, Message, NodeId, Nodes};
 use crate::storage::propagation::Propagation;
 
-/// Asks the leader for a commit that depends on no lock.
+/// Asks the leader to make a commit for another node. The leader takes no lock for it, so only the
+/// expected versions protect it.
 #[derive(Encode, Decode)]
 struct Store {
-    /// Keys with their versions, or with `None` if they must be absent.
+    /// The stored keys that the commit depends on, each with its expected version, or with `None`
+    /// if it must be absent.
     #[n(0)]
     reads: Vec<(ByteVec, Option<u64>)>,
-    /// The same, each with its new value, or with `None` to delete it.
+    /// The stored keys to write, each with its expected version as in `reads`, and with its new
+    /// value or `None` to delete it.
     #[n(1)]
     writes: Vec<(ByteVec, Option<u64>, Option<ByteVec>)>,
     #[n(2)]
@@ -129,7 +132,8 @@ impl Repository {
     }
 
     /// As [`Repository::commit`], but through the leader if this node does not lead. Only the
-    /// versions that `changes` expect protect them: no lock of this node has any effect.
+    /// expected versions in `changes` protect against concurrent writes, because a lock on this
+    /// node does not exclude other nodes.
     pub async fn commit_from_any_node(&self, changes: Changes) -> Result<(), Failure> {
         let Some(nodes) = self.nodes() else {
             return self.commit(changes).await;
@@ -190,13 +194,14 @@ impl Repository {
         for note in notes.iter().filter(|note| !note.is_empty()) {
             match minicbor::decode::<Vec<Invalidation>>(note) {
                 Ok(touched) => touched.iter().for_each(|touched| self.forget(touched)),
-                // A newer version has a cache that this one does not know.
+                // The note may come from a newer release, and name a cache that this release does
+                // not know.
                 Err(_) => return self.forget_all(),
             }
         }
     }
 
-    /// Returns whether `entry` is stored under this node's number. A single server owns all.
+    /// Returns whether `entry` is stored under this node's ID. A single server owns all entries.
     pub(crate) fn is_own_outbox_entry(&self, entry: &OutboxEntry) -> Result<bool, StoreError> {
         let Some(nodes) = self.nodes() else {
             return Ok(true);
@@ -206,8 +211,9 @@ impl Repository {
         Ok(key.as_bytes().starts_with(&self.store.store_key(&name)?))
     }
 
-    /// Returns whether this node moves the outbox entry with a stored key to its audit log. Each
-    /// node moves those that it committed, and the leader also those that no node owns.
+    /// Returns a filter that accepts the stored keys of the outbox entries that this node must move
+    /// to its audit log. Each node moves the entries that it committed, and the leader also moves
+    /// the entries that no node owns.
     pub(super) fn outbox_filter(&self) -> Result<impl Fn(&[u8]) -> bool, StoreError> {
         let prefix = |id: NodeId| {
             let name = Name::new(Table::Outbox, &[&id.to_be_bytes()]);
@@ -227,9 +233,10 @@ impl Repository {
         })
     }
 
-    /// Empties all caches. Policies come before keys, so that no new key is read beside its old policy.
+    /// Empties all caches. Policies are cleared before keys, so that a reader cannot get the new
+    /// record of a key together with its old policy.
     pub fn forget_all(&self) {
-        // No field is omitted, so that a new cache cannot be forgotten here.
+        // Every field is listed, so that adding a cache fails to compile until it is handled here.
         let Self {
             metrics: _,
             store: _,
@@ -293,7 +300,7 @@ impl From<LinkError> for Failure {
 pub(super) fn note(touched: &[Invalidation]) -> Vec<u8> {
     match touched {
         [] => Vec::new(),
-        // A note that cannot be read empties all caches.
+        // If encoding fails, send an undecodable note, which makes every node empty all its caches.
         _ => minicbor::to_vec(touched).unwrap_or_else(|_| vec![u8::MAX]),
     }
 }

@@ -1,4 +1,7 @@
 //! Derives the [`Restriction`]s of an unsealed server from its records, cluster and journal.
+//!
+//! A *term* is the period in which one node leads a cluster; a single server is always in term 0. A
+//! *promotion* makes a standby the main server, and supersedes this server.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,13 +25,14 @@ use crate::threads::sharded::locked;
 /// How long after a comparison with the journal the server may still destroy data.
 const CONFIRMATION_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// The inputs that are not in the store.
+/// The in-memory inputs of the restrictions, and cached results of reading the stored inputs.
 #[derive(Default)]
 pub(crate) struct Gate {
     /// The marker file that keeps the server on hold until a record replaces it.
     pub(crate) marker: Mutex<Option<(PathBuf, HoldRequest)>>,
     pub(super) clock: OnceLock<Arc<dyn Clock>>,
-    /// The result of the last successful read of the hold.
+    /// The kind of hold, if any, that the last successful read found. The outer `None` means that
+    /// no read has succeeded yet.
     last_hold: Mutex<Option<Option<Restriction>>>,
     /// Caches whether the store is behind, so that read-only calls need not read the hold. The
     /// timers refresh it twice a second.
@@ -36,14 +40,13 @@ pub(crate) struct Gate {
     is_cut_off: AtomicBool,
     /// Grows whenever the [`JournalRecord`] may have changed.
     lineage_changes: AtomicU64,
-    /// `lineage_changes` plus one, as of the last read that showed no promotion. It saves calls
-    /// from reading the record again.
+    /// The value of `lineage_changes` plus one at the last read of the [`JournalRecord`] that
+    /// showed no promotion. While it still matches, calls need not read the record again.
     unpromoted_at: AtomicU64,
     has_seen_promotion: AtomicBool,
     /// Whether the journal has shown, since the unsealing, that no standby was promoted.
     has_ruled_out_promotion: AtomicBool,
-    /// Whether the journal has shown, while this server is on hold, that another server has
-    /// continued it.
+    /// Whether another server has continued the journal while this server is on hold.
     suspects_promotion: AtomicBool,
     /// Whether the data folder was moved or copied, and the store has not recorded that.
     is_moved: AtomicBool,
@@ -56,7 +59,7 @@ pub(crate) struct Gate {
 /// The last search for a competing history.
 #[derive(Clone, Copy)]
 struct TargetCheck {
-    /// The term in which it began; absent before the first one.
+    /// The term in which the search began, or `None` before the first search.
     term: Option<u64>,
     has_other_history: bool,
 }
@@ -86,7 +89,7 @@ impl Repository {
     #[inline]
     pub fn is(&self, restriction: Restriction) -> bool {
         match restriction {
-            // Only the server knows these.
+            // The repository cannot observe these restrictions. The `server` crate determines them.
             Restriction::Anchor
             | Restriction::Standby
             | Restriction::KeyProcess
@@ -110,7 +113,8 @@ impl Repository {
                 self.gate.was_behind.load(Ordering::SeqCst) && self.hold() == Some(restriction)
             }
             Restriction::Forked => self.hold() == Some(restriction),
-            // Any hold, so that one which begins or changes during a check is not missed.
+            // This matches every kind of hold. `check` reads the hold once for each restriction,
+            // and would otherwise miss a hold that begins or changes its kind between those reads.
             Restriction::Restored => self.hold().is_some(),
             Restriction::JournalRequired => self.lacks_required_journal(),
             Restriction::Uncompared => self.is_uncompared(),
@@ -142,16 +146,17 @@ impl Repository {
         self.gate.has_seen_promotion.store(true, Ordering::SeqCst);
     }
 
-    /// Ends [`Restriction::MayBeSuperseded`]. A later outage of the target does not begin it again,
-    /// because clients would then lose the only server that takes revocations.
+    /// Ends [`Restriction::MayBeSuperseded`]. A later outage of the backup target does not bring
+    /// the restriction back, because clients would then lose the only server that accepts
+    /// revocations.
     pub fn rule_out_promotion(&self) {
         self.gate
             .has_ruled_out_promotion
             .store(true, Ordering::SeqCst);
     }
 
-    /// Begins [`Restriction::MayBeSuperseded`] again, because another server has continued the
-    /// journal of this one, which is on hold.
+    /// Begins [`Restriction::MayBeSuperseded`] again. Call it if this server is on hold and another
+    /// server has continued its journal.
     pub fn suspect_promotion(&self) {
         self.gate.suspects_promotion.store(true, Ordering::SeqCst);
         self.gate
@@ -159,8 +164,9 @@ impl Repository {
             .store(false, Ordering::SeqCst);
     }
 
-    /// Records whether a server without a journal has found a competing history in its backup target.
-    /// After the first call, a leader destroys nothing until a call names its `term`.
+    /// Records whether a server without a journal has found a competing history in its backup
+    /// target, in a search that began in `term`. Once this has been called, a leader destroys
+    /// nothing until a search of its present term is recorded.
     pub fn set_target_check(&self, term: Option<u64>, has_other_history: bool) {
         *locked(&self.gate.target_check) = Some(TargetCheck {
             term,
@@ -198,7 +204,8 @@ impl Repository {
         Ok(stored.and_then(|stored| stored.record.fork_found))
     }
 
-    /// Notes whether the data folder was moved or copied, until its store has begun a history.
+    /// Sets whether the data folder was moved or copied. The flag is needed only until the store
+    /// records the move by beginning a new history.
     pub fn set_moved(&self, is_moved: bool) {
         self.gate.is_moved.store(is_moved, Ordering::SeqCst);
     }
@@ -215,7 +222,9 @@ impl Repository {
         Ok(self.branch()?.is_some_and(|it| it.lacks_journal_end()))
     }
 
-    /// Returns the kind of the hold. A server that has never been able to read its record is on hold.
+    /// Returns the kind of the hold, or `None` if the server is not on hold. If the record of the
+    /// hold is unreadable, the last successful read counts. Without such a read, the server is on
+    /// hold.
     pub(crate) fn hold(&self) -> Option<Restriction> {
         let read = self.read_hold();
         let mut last = locked(&self.gate.last_hold);
@@ -234,8 +243,9 @@ impl Repository {
         hold
     }
 
-    /// Fails if a restriction forbids `changes`. Bookkeeping is allowed everywhere except on a
-    /// standby, so that audit logging continues.
+    /// Fails if a restriction forbids `changes`. Changes that write only bookkeeping tables, such
+    /// as the audit outbox, are allowed everywhere except on a standby, so that audit logging
+    /// continues.
     pub(super) fn check_change(&self, changes: &Changes) -> Result<(), Restriction> {
         if self.is(Restriction::ReadOnly) {
             return Err(Restriction::ReadOnly);
@@ -309,17 +319,20 @@ impl Repository {
                 let age = journal.confirmation().map(|found| found.time.age(&**clock));
                 age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || is_unconfirmed.unwrap_or(true)
             }
-            // Only the journal's writer would replace a damaged record.
+            // Without a journal, an unreadable `JournalRecord` does not count. Only the journal's
+            // writer would replace it, so it would block deletions for good.
             None => is_unconfirmed.unwrap_or(false) || self.awaits_target_check(),
         };
         let is_moved = self.gate.is_moved.load(Ordering::SeqCst);
         (is_in_doubt || is_moved) && self.leading_term().is_some()
     }
 
-    /// A serving standby changes nothing, and receives the migration from its main server.
+    /// Returns whether the store must be migrated before it serves. That never applies to a serving
+    /// standby, which changes nothing and receives the migration from its main server.
     #[cold]
     fn needs_migration(&self) -> bool {
-        // A damaged store cannot be migrated, and must still answer what it can.
+        // A store whose version is unreadable cannot be migrated, and must still serve the calls
+        // that it can.
         let Ok(version) = self.version() else {
             return false;
         };

@@ -1,5 +1,8 @@
 //! Change counters for named groups of records, so that a value derived from a whole group can be
 //! cached and updated. They are kept in memory, and each node counts for itself.
+//!
+//! A group's counter is its *revision*. A change can name the *member* of the group that it
+//! affects.
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -59,7 +62,8 @@ impl Revisions {
         }
     }
 
-    /// Returns the member of each revision in `from + 1..=to`, unless one of them has none.
+    /// Returns the changed member of each revision in `from + 1..=to`, or `None` if the member of
+    /// any of those revisions is unknown.
     pub(super) fn members(&self, group: &str, from: u64, to: u64) -> Option<Vec<Vec<u8>>> {
         let recent = locked(&self.recent);
         let is_wanted = |it: &&Change| it.group == group && from < it.revision && it.revision <= to;

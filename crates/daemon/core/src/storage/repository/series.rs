@@ -126,14 +126,12 @@ impl MetricDimension {
     }
 }
 
-/// One metric of one key and operation, or of one HSM.
+/// One metric with one set of dimension values, in an account and Region.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Series {
     /// The account that may see it.
     pub account: AccountId,
-    /// The Region.
     pub region: Region,
-    /// The metric.
     pub metric: MetricKind,
     /// The dimensions, each once and in their order.
     pub dimensions: Vec<DimensionRecord>,
@@ -145,7 +143,8 @@ impl Series {
     /// Returns the id of the series within its account and Region: the metric, followed by the
     /// length-prefixed dimensions.
     pub fn id(&self) -> Vec<u8> {
-        // Metrics of AWS keep the identifiers under which their samples are already stored.
+        // The id of a metric in an AWS namespace omits the namespace, because samples are already
+        // stored under such ids.
         let (mut id, names) = match self.metric.namespace().starts_with("AWS/") {
             true => (self.name().as_bytes().to_vec(), Vec::new()),
             false => (Vec::new(), vec![(self.namespace(), self.name())]),
@@ -159,7 +158,6 @@ impl Series {
         id
     }
 
-    /// Returns the namespace.
     pub fn namespace(&self) -> &str {
         (self.custom.as_ref()).map_or(self.metric.namespace(), |custom| &custom.namespace)
     }

@@ -1,8 +1,10 @@
-//! Keeps one account from taking the last of etcd's space. The leader counts in memory, and stores
-//! the counts for its successor.
+//! Keeps one account from taking the last of etcd's space, by limiting it to a *share* (see
+//! `ledger`). The leader counts each account's writes in memory, and stores the counts for the next
+//! leader.
 //!
-//! INVARIANT: work for an account reserves all its space, including later copies, before its first
-//! commit. It is therefore refused as a whole, and work that fails costs nothing.
+//! INVARIANT: work for an account reserves all its space before its first commit, including the
+//! space of the copies that later commits write. The work is therefore refused as a whole or not at
+//! all. If it fails, the reservation is refunded.
 
 mod ledger;
 
@@ -22,7 +24,7 @@ use ledger::{Charge, Ledger};
 /// The space of a row besides its record: its key, its encryption and etcd's metadata.
 pub const ROW_BYTES: usize = 256;
 
-/// The ledger, and the term in which it was loaded.
+/// The leader's term in which the ledger was loaded, and the ledger.
 #[derive(Clone, Default)]
 pub(super) struct SpaceShares(Arc<Mutex<(Option<u64>, Ledger)>>);
 
@@ -65,7 +67,8 @@ impl Changes {
 }
 
 impl Repository {
-    /// Reserves the space of `changes` in the share of `account`. Their commit spends it.
+    /// Reserves the space of `changes` in the share of `account`. Committing the returned changes
+    /// spends the reservation. `overdraft` decides what happens if the share is used up.
     pub fn charge(
         &self,
         account: AccountId,
@@ -143,7 +146,8 @@ impl Repository {
         let usage = nodes.usage().filter(|_| progress.is_leading)?;
         let (term, ledger) = &mut *guard;
         if *term != Some(progress.position.term) {
-            // Unreadable counts must not stop revocations. The next tick reports or replaces them.
+            // Unreadable counts must not stop revocations, so start from zero. The next run of
+            // `store_space_shares` reports or replaces the record.
             let stored = self
                 .read::<SpaceSharesRecord>(&store_name())
                 .unwrap_or_default();

@@ -1,5 +1,9 @@
 //! Begins and ends the spans of the store's lineage (docs/design/takeover.md).
 //!
+//! A *span* is the series of commits that one server process or cluster leader has made. The
+//! *lineage* lists the spans that the store descends from, and is kept in the [`JournalRecord`]. A
+//! *term* is the period in which one node leads a cluster.
+//!
 //! INVARIANT: in a store that has ever had a journal, every change belongs to a span that this process
 //! began in its present term.
 
@@ -16,7 +20,8 @@ use crate::storage::records::lineage::Progress;
 use crate::storage::records::restores::JournalRecord;
 use crate::threads::sharded::locked;
 
-/// The position at which the open spans ended, before the store has recorded it.
+/// The position at which the open spans of an earlier process ended, while the [`JournalRecord`]
+/// does not have that end yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct PendingEnd {
     /// The version of the [`JournalRecord`] that has these spans.
@@ -29,7 +34,7 @@ pub struct PendingEnd {
 
 #[derive(Default)]
 pub(super) struct Spans {
-    /// Held while the record changes.
+    /// Held while the [`JournalRecord`] changes.
     turn: tokio::sync::Mutex<()>,
     /// The term in which this process began the open span.
     term: Mutex<Option<u64>>,
@@ -73,7 +78,8 @@ impl Repository {
         *locked(&self.spans.pending) = end;
     }
 
-    /// Stores the pending end, so that later commits cannot hide a rollback.
+    /// Writes the pending end to the [`JournalRecord`]. Otherwise later commits could count towards
+    /// the earlier spans, and a rolled-back store would seem to have changes that it has lost.
     pub async fn store_pending_end(&self) -> Result<(), Failure> {
         let _turn = self.spans.turn.lock().await;
         let stored = skip_damage(self.read::<JournalRecord>(&JournalRecord::name()))?.flatten();
@@ -98,7 +104,8 @@ impl Repository {
         self.open_span(None, needed, edit).await
     }
 
-    /// Ends this process's span at `end`. If it `has_later_changes`, they get a span of their own.
+    /// Ends this process's span at `end`. If `has_later_changes` returns true, the store has
+    /// changes after `end`, and a new span is begun for them.
     pub async fn end_span(
         &self,
         end: Progress,
@@ -106,7 +113,7 @@ impl Repository {
     ) -> Result<(), Failure> {
         let _turn = self.spans.turn.lock().await;
         let term = locked(&self.spans.term).take();
-        // Waits for the commits that have been started.
+        // `progress` is called only to wait for the commits that have already started.
         let ended = match self.progress().await {
             Ok(_) if has_later_changes() => self.open_span(Some(end), None, |_| {}).await.map(drop),
             Ok(_) => {
@@ -118,8 +125,9 @@ impl Repository {
         ended.inspect_err(|_| *locked(&self.spans.term) = term)
     }
 
-    /// Commits `changes`, which hold no user's data, with an edit of the [`JournalRecord`]. No
-    /// restriction prevents that, because restrictions begin and end in this way.
+    /// Commits `changes`, which hold no user's data, together with an edit of the
+    /// [`JournalRecord`]. Restrictions are not checked, because commits of this kind are what
+    /// begins and ends them.
     pub async fn commit_with_journal_record(
         &self,
         changes: Changes,
@@ -135,7 +143,8 @@ impl Repository {
         Ok(())
     }
 
-    /// Advances the lineage for a new `hsm.seal`, which is a change but no commit.
+    /// Makes a commit in this process's span before `hsm.seal` is replaced. A new `hsm.seal` is a
+    /// change too, but is not in the store, so without this commit the lineage would not show it.
     pub(crate) async fn announce_seal_change(&self) -> Result<(), Failure> {
         self.check(Activity::Change)?;
         self.ensure_span().await?;
@@ -169,7 +178,8 @@ impl Repository {
         Ok(stored.is_some_and(|stored| !stored.record.writers.is_empty()))
     }
 
-    /// Returns whether this process has begun a span in its present term, as its first change does.
+    /// Returns whether this process has begun a span in its present term. The first change of a
+    /// term begins one.
     pub fn owns_span(&self) -> bool {
         let term = *locked(&self.spans.term);
         term.is_some() && term == self.leading_term()
@@ -200,7 +210,7 @@ impl Repository {
         Ok(span)
     }
 
-    /// Edits the record, and closes the spans of other processes.
+    /// Edits the [`JournalRecord`], and closes any spans that other processes have left open.
     async fn update(
         &self,
         changes: Changes,
@@ -247,7 +257,9 @@ impl Repository {
     }
 }
 
-/// A working cluster knows the outcome of every intent up to its `index`.
+/// Returns the position of a cluster at the commit `index`, past all intents at that index. An
+/// intent is a commit that is copied to the journal before it is made. A working cluster knows the
+/// outcome of every intent up to `index`, so it lacks none of them.
 fn after_intents(index: u64) -> Progress {
     Progress {
         sequence: u64::MAX,

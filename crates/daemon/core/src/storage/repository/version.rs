@@ -1,4 +1,5 @@
-//! The stored version (docs/design/versions.md).
+//! The store's version, which determines the formats that may be written (docs/design/versions.md).
+//! The store records it in [`Marker`]s.
 
 use strongroom_store::{Marker, StoreVersion};
 

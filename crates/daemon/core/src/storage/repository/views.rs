@@ -1,4 +1,4 @@
-//! In-memory indexes of stored records, for lists that need an order or a filter.
+//! *Views*: in-memory indexes of stored records, for lists that need an order or a filter.
 //!
 //! A view is built from the store on first use. After that, commits only note which records
 //! changed, and the next reader reads those again. Nothing of a view is stored. The crate that
@@ -25,11 +25,12 @@ use crate::threads::sharded::locked;
 
 /// The maximum number of views of one type. Beyond it, all are dropped and built again on use.
 const VIEWS_MAX: usize = 4_096;
-/// The maximum number of unread changes of a view. Beyond it, the view is built again on use.
+/// The maximum number of changed records that a view has yet to read again. Beyond it, the whole
+/// view is built again on use.
 const CHANGES_MAX: usize = 65_536;
-/// Views that are not being read take at most this fraction of the memory limit.
+/// Views that are not being read may take the memory limit divided by this number.
 const LIMIT_DIVISOR: usize = 8;
-/// Each time a view has grown by this much, others may have to make room.
+/// Each time a view has grown by this much, idle views are evicted if they take too much memory.
 const GROWTH_BYTES: isize = 1 << 20;
 
 /// A view that is up to date. Other readers wait until it is dropped.
@@ -45,13 +46,16 @@ pub enum Changed<'n> {
     Member(&'n str, &'n [u8]),
 }
 
-/// The kind of the regional groups whose members are the names of aliases.
+/// The `kind` for [`Changed::regional_member`] that selects aliases. The members are their names.
 pub const ALIASES: &str = "alias ";
-/// The kind of the regional groups whose members are the IDs of keys with a stored last use.
+/// The `kind` for [`Changed::regional_member`] that selects the stored last uses of keys. The
+/// members are key IDs.
 pub const KEY_USES: &str = "use ";
 
 impl<'n> Changed<'n> {
-    /// Returns the account, Region and name of a member of a regional group of this `kind`.
+    /// Returns the account, Region and member name, if the changed record is a member of a regional
+    /// group of this `kind`. A regional group holds the records of one kind in one account and
+    /// Region.
     pub fn regional_member(self, kind: &str) -> Option<((AccountId, Region), &'n str)> {
         let Self::Member(group, member) = self else {
             return None;
@@ -103,7 +107,7 @@ pub trait View: Default + Send + 'static {
 }
 
 impl Repository {
-    /// Returns the view of `scope`, with every commit that has returned.
+    /// Returns the view of `scope`. It includes every commit that has returned to its caller.
     pub async fn view<V: View>(&self, scope: &V::Scope) -> Result<Current<V>, Failure> {
         let views = self.views.of_type::<V>();
         views.current(self, scope).await
@@ -154,8 +158,9 @@ impl AllViews {
         locked(&self.0).clear();
     }
 
-    /// Empties the largest idle views until the rest fit the memory limit. Only growth calls this,
-    /// so a view that exceeds the limit alone is not built again for each page of a list.
+    /// Evicts the largest idle views until the rest fit their part of the memory limit. This runs
+    /// only when a view is built or has grown, not after each read. A view that exceeds the limit
+    /// by itself is therefore not built again for each page of a list.
     fn make_room(&self) {
         let slots = locked(&self.0)
             .iter()
@@ -196,11 +201,12 @@ trait AnySlot {
 struct Views<V: View>(Mutex<HashMap<V::Scope, Arc<Slot<V>>>>);
 
 struct Slot<V: View> {
-    /// `None` if too many records changed.
+    /// The records that have changed since the view was last updated. `None` means that the view
+    /// must be built again, for example because too many records changed.
     changed: Mutex<Option<HashSet<V::Id>>>,
     /// `None` before the first use, and after an update that did not finish.
     view: Arc<tokio::sync::Mutex<Option<V>>>,
-    /// The memory of `view`, whose lock guards it.
+    /// The memory that `view` takes. It changes only while `view` is locked.
     bytes: AtomicIsize,
 }
 

@@ -1,4 +1,5 @@
-//! Rations the last of etcd's space: an account may write as much as it leaves free for others.
+//! Rations the last of etcd's space. An account may write only while its total is no greater than
+//! the space that then remains free for others. That amount is the account's *share*.
 //!
 //! The ledger counts writes instead of stored records, because old revisions take space too.
 //! Counting starts at [`RATIONED_PERCENT`], and the counts are discarded when the usage falls below
@@ -19,7 +20,8 @@ use crate::storage_priority::Overdraft;
 
 /// The most accounts whose counts are stored.
 const STORED_ACCOUNTS_MAX: usize = 256;
-/// Stored counts are rounded down to this, so that few changes cause a second commit.
+/// Stored counts are rounded down to a multiple of this, so that most writes do not change the
+/// stored counts, which would take another commit.
 const STORED_UNIT_BYTES: u64 = 16 << 10;
 /// The period in which throttled changes may write one percent of the quota.
 const THROTTLING_PERIOD: Duration = Duration::from_secs(60);
@@ -30,7 +32,8 @@ pub(super) struct Ledger {
     /// One percent of the quota.
     percent: u64,
     measured: u64,
-    /// The estimated growth since the measurement. A burst could fill etcd before the next one.
+    /// The estimated growth since the last measurement. Without this estimate, a burst of writes
+    /// could fill etcd before the next measurement.
     unmeasured: u64,
     accounts: BTreeMap<AccountId, Share>,
 }
@@ -42,7 +45,8 @@ struct Share {
     throttled: u64,
     throttled_until: Option<Instant>,
     is_logged: bool,
-    /// The number of charges that are not settled. Their writes are missing from measurements.
+    /// The number of charges whose writes have not ended. Measurements may lack those writes, so
+    /// the share is kept even if the measured usage is low.
     unsettled: usize,
 }
 
