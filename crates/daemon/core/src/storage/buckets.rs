@@ -7,11 +7,9 @@ use strongroom_policy::{CompiledPolicy, Grammar, Policy};
 use crate::failure::{Failure, Unreadable};
 use crate::storage::records::{BucketRecord, Stored};
 
-/// A bucket.
 pub struct Bucket {
     /// The version of the record, which a commit must expect.
     pub version: u64,
-    /// Its record.
     pub record: BucketRecord,
     /// Its policy, if it has one.
     pub policy: Option<CompiledPolicy>,

@@ -1,7 +1,8 @@
 //! A bounded cache of stored records that never serves a record that a commit has replaced.
 //!
-//! A commit invalidates its entries before it returns, and a fill that began before the
-//! invalidation is discarded.
+//! A commit invalidates its entries before it returns. A *fill* reads a missing record from the
+//! store and caches it. A fill that began before the invalidation is discarded, because it may have
+//! read the old record.
 
 use std::borrow::Borrow;
 use std::hash::Hash;
@@ -33,9 +34,11 @@ struct Entry<V: ?Sized> {
 
 /// The memory overhead of an entry: its name and its slots in the hash tables.
 const ENTRY_BYTES: usize = 192;
-/// A record must fit its shard, so a smaller cache could not hold large policies.
+/// The minimum size of a cache. A record must fit into one shard, so a smaller cache could not hold
+/// large policies.
 const CAPACITY_BYTES_MIN: usize = 2 << 20;
-/// Below this memory limit, the fixed needs of a server leave room for only half the capacity.
+/// Below this memory limit, caches get half their capacity, because the server's fixed memory needs
+/// take a larger part of the limit.
 const SMALL_LIMIT_BYTES: usize = 1 << 30;
 
 #[derive(Clone)]

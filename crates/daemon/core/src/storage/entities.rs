@@ -18,7 +18,6 @@ macro_rules! entities {
         pub struct $entity {
             /// The version of the record, which a commit must expect.
             pub version: u64,
-            /// Its record.
             pub record: $record,
             /// Its inline policies, in the order of the record.
             pub inline: Vec<Arc<CompiledPolicy>>,
@@ -38,17 +37,13 @@ macro_rules! entities {
 }
 
 entities! {
-    /// A user.
     User(UserRecord);
-    /// A group.
     Group(GroupRecord);
 }
 
-/// A role.
 pub struct Role {
     /// The version of the record, which a commit must expect.
     pub version: u64,
-    /// Its record.
     pub record: RoleRecord,
     /// Its inline policies, in the order of the record.
     pub inline: Vec<Arc<CompiledPolicy>>,
@@ -72,7 +67,6 @@ impl Role {
 pub struct ManagedPolicy {
     /// The version of the record, which a commit must expect.
     pub version: u64,
-    /// Its record.
     pub record: ManagedPolicyRecord,
     /// The default version, compiled.
     pub policy: Arc<CompiledPolicy>,

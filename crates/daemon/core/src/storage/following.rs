@@ -1,5 +1,9 @@
 //! The state that the calls of a serving standby share with the reader of its journal
 //! (docs/design/journal.md).
+//!
+//! The reader applies each new *file* of the main site's journal to the standby's store. A file can
+//! also hold *intents*: commits of new key material that the main site copies to the journal before
+//! it makes them, and that may still fail.
 
 mod age;
 mod overlay;
@@ -20,9 +24,9 @@ pub use overlay::Overlay;
 
 /// How long a call waits for a read of the journal.
 const READ_WAIT_MAX: Duration = Duration::from_secs(2);
-/// How long a call waits while a file is applied, or while a promotion anchors the store.
+/// How long a call waits while a file is applied, or while a promotion writes the store's anchor.
 const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A process that has not run for this long may have missed revocations.
+/// A process that was stopped or suspended for this long may have missed revocations.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The rows that the intents of the last file write. `None` is a deletion.
@@ -37,7 +41,8 @@ pub struct ServingOptions {
     pub main_site: String,
     /// How long it serves without a new journal file.
     pub max_age: Duration,
-    /// The journal of a history that the standby may follow even though no promotion started it.
+    /// The name of a journal that the operator allows the standby to follow, even though its
+    /// history did not begin with the promotion of a standby.
     pub follow: Option<String>,
 }
 
@@ -51,14 +56,15 @@ pub struct Following {
     /// The age of the last file, or `None` while the standby must not serve at all.
     age: ArcSwapOption<Age>,
     intents: ArcSwap<IntentRows>,
-    /// The number of changes that have ended.
+    /// The number of [`Change`]s that have ended.
     generation: AtomicU64,
     progress: watch::Sender<Progress>,
     /// When the process was last known to run, in milliseconds of the monotonic clock.
     running: AtomicU64,
     /// The number of the first journal read after a pause, or 0 if calls need not wait for one.
     awaited_read: AtomicU64,
-    /// Whether that read has found more files than it could apply while calls waited.
+    /// Whether the first read after a pause has found more files than it could apply while calls
+    /// waited.
     has_backlog: AtomicBool,
 }
 
@@ -91,18 +97,21 @@ impl Following {
         }
     }
 
-    /// Lets the standby serve until `age` exceeds its limit. `None` stops it from serving.
+    /// Lets the standby serve until `age` exceeds [`ServingOptions::max_age`]. `None` stops it from
+    /// serving.
     pub fn serve_with(&self, age: Option<Age>) {
         self.age.store(age.map(Arc::new));
     }
 
-    /// Returns whether its data may be older than `max_age`, or it has a backlog of files to apply.
+    /// Returns whether the standby's data may be older than `max_age`, or it has a backlog of files
+    /// to apply.
     pub fn is_stale(&self) -> bool {
         let is_old = |age: &Age| age.read(&*self.clock) > self.options.max_age;
         self.has_backlog() || self.age.load().as_deref().is_none_or(is_old)
     }
 
-    /// Returns whether it is still applying the files that were written while its process was paused.
+    /// Returns whether the standby is still applying the files that were written while its process
+    /// was paused.
     pub fn has_backlog(&self) -> bool {
         self.has_backlog.load(Ordering::SeqCst)
     }
@@ -117,8 +126,8 @@ impl Following {
     }
 
     /// Waits briefly for a read of the journal if the process was stopped or suspended, so that the
-    /// calls that have queued meanwhile are not answered from its former state. If that read is still
-    /// applying files afterwards, the standby is stale until a read ends.
+    /// calls that have queued meanwhile are not answered from outdated records. If the read is
+    /// still applying files when the wait ends, the standby is stale until a read ends.
     pub async fn wait_after_pause(&self) {
         if self.has_paused() {
             self.note_running();
@@ -133,7 +142,8 @@ impl Following {
             |it: &Progress| it.reads_ended >= number || (it.is_unread && it.reads_begun >= number);
         drop(timeout(READ_WAIT_MAX, progress.wait_for(is_over)).await);
         self.settle().await;
-        // This runs under the lock, so that the read cannot end between the check and the store.
+        // The closure runs under the lock of `progress`, so that the read cannot end between the
+        // check and the setting of `has_backlog`.
         self.progress.send_if_modified(|progress| {
             if progress.reads_ended < number && self.generation() != seen {
                 self.has_backlog.store(true, Ordering::SeqCst);
@@ -154,7 +164,8 @@ impl Following {
         self.intents.store(Arc::new(rows));
     }
 
-    /// Runs `read`, which reads the row `key`, and also returns whether that came from an intent.
+    /// Runs `read`, which reads the row `key`, and also returns whether the row came from an
+    /// intent.
     pub(super) fn read_row<T>(&self, key: &[u8], mut read: impl FnMut() -> T) -> (T, bool) {
         loop {
             let intents = self.intents.load_full();
@@ -170,7 +181,8 @@ impl Following {
         self.generation.load(Ordering::SeqCst)
     }
 
-    /// Begins a change. A call that fails meanwhile waits for its end, and runs again.
+    /// Begins a change of the store. A call that fails during the change waits until the change has
+    /// ended, and then runs again.
     pub fn begin_change(&self) -> Change<'_> {
         self.progress
             .send_modify(|progress| progress.changes_under_way += 1);

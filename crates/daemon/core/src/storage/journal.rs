@@ -1,5 +1,10 @@
 //! The queue in which key material and revocations wait for the writer of the backup journal
 //! (docs/design/journal.md).
+//!
+//! The *writer* stores the journal as numbered files in the backup target. A commit that adds key
+//! material must be in a file before it is made, and is called an *intent* until it is made. Each
+//! intent gets a *ticket*, an increasing number that shows whether a stored file includes it. A
+//! revocation is committed first, and only its response waits for a file.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io::ErrorKind;
@@ -16,20 +21,22 @@ use crate::threads::locks::{LockClass, LockTable};
 use crate::threads::queue::{Party, Throttled};
 use crate::threads::sharded::locked;
 
-/// How long a commit waits to become an intent, and then for each file.
+/// How long a commit waits to be admitted as an intent, and then for each file to be stored.
 pub const WAIT_MAX: Duration = Duration::from_secs(5);
 /// New intents wait while the admitted ones total this many bytes.
 const INTENT_BYTES_MAX: usize = 8 << 20;
-/// The bytes of intents that parties share equally, though each may always have one intent. It
-/// keeps files small enough for a slow link.
+/// The total bytes of intents that the [`Party`]s share equally. A party may exceed its share with
+/// a single intent. This limit keeps files small enough for a slow link.
 const SHARED_BYTES: usize = 256 << 10;
 /// Admits the commits of each party in order.
 const ADMISSION_LOCK: LockClass = LockClass("journal admission");
-/// The file that holds the number of uncopied revocations, unless that is 0. It is a file because a
-/// record would be copied into every restored store.
+/// The file that holds the number of acknowledged revocations that the journal lacks. It is absent
+/// if that number is 0. The number is not kept in a record, because a record would be copied into
+/// every restored store.
 const REVOCATIONS_FILE: &str = "journal-uncopied";
 
-/// The tables that a server updates by itself, and whose last minute can be lost without harm.
+/// The *bookkeeping* tables: a server updates them by itself, and losing their last minute of
+/// writes does no harm.
 const BOOKKEEPING: [Table; 20] = [
     Table::AlarmProgress,
     Table::AuditLogs,
@@ -71,7 +78,9 @@ const DERIVED: [Table; 9] = [
     Table::Version,
 ];
 
-/// Returns whether only an operator may discard a write to the table with this number.
+/// Returns whether a write to the table with this number counts as a *change* of the store, which
+/// only an operator may discard. That is true of all tables except those in `BOOKKEEPING` and
+/// `DERIVED`.
 pub fn holds_changes(table: u8) -> bool {
     !is_bookkeeping(table) && !DERIVED.iter().any(|known| known.number() == table)
 }
@@ -103,13 +112,14 @@ const WITHOUT_ACCESS: [Table; 23] = [
     Table::Timers,
 ];
 
-/// Returns whether a write to the table with this number can revoke access. This is the default for
-/// a new table.
+/// Returns whether a write to the table with this number can revoke access. That is assumed of
+/// every table that is not listed above, so that a new table cannot be forgotten.
 pub fn holds_access(table: u8) -> bool {
     holds_changes(table) && !WITHOUT_ACCESS.iter().any(|known| known.number() == table)
 }
 
-/// A reading of both clocks. After a suspension or a reverted snapshot, only one of them may jump.
+/// A reading of the system clock and the monotonic clock. Both are kept because a suspension or a
+/// reverted snapshot may show on only one of them.
 #[derive(Clone, Copy)]
 pub struct Moment(UnixMillis, Instant);
 
@@ -126,12 +136,12 @@ impl Moment {
     }
 }
 
-/// The result of the writer's last successful check that the store is current.
+/// The result of the writer's last successful check that the store lacks no change of the journal.
 #[derive(Clone, Copy)]
 pub struct Confirmation {
     /// When the check began.
     pub time: Moment,
-    /// Whether the target has a competing history.
+    /// Whether the backup target also has another history that competes with this store's history.
     pub has_other_history: bool,
 }
 
@@ -157,15 +167,17 @@ struct State {
     copied_ticket: u64,
     /// Counts the calls of [`Journal::restart_waits`].
     restarts: u64,
-    /// Set by a failure or a timeout, until a file is stored.
+    /// Whether commits have stopped waiting for the target. A failure or a timeout sets it, and the
+    /// next stored file clears it.
     is_down: bool,
     /// Whether the writer has tried to learn if a standby was promoted.
     is_checked: bool,
     confirmation: Option<Confirmation>,
-    /// Whether another history is the live one, so that a recovery omits these files.
+    /// Whether another history is the live one, so that a recovery would ignore this journal's
+    /// files.
     is_passed_over: bool,
-    /// The number of revocations that were acknowledged before they were copied, and how many of
-    /// those have been copied since.
+    /// The number of revocations that were acknowledged before they were copied.
+    /// `copied_revocations` is how many of those have been copied since.
     late_revocations: u64,
     copied_revocations: u64,
 }
@@ -195,8 +207,8 @@ impl Journal {
     /// unusable or too slow.
     ///
     /// # Errors
-    /// Fails if earlier intents do not free enough space in time. The per-party share applies only
-    /// if there is a `payer`.
+    /// Fails if earlier intents do not free enough space in time. If there is a `payer`, the commit
+    /// must also fit into that party's share of the space.
     pub(super) async fn copy(
         self: &Arc<Self>,
         payer: Option<Party>,
@@ -229,8 +241,9 @@ impl Journal {
         None
     }
 
-    /// Returns whether `ticket` was copied. A file of earlier intents may be under way, and has a
-    /// time limit of its own.
+    /// Waits until a stored file includes `ticket`, and returns false if the journal goes down
+    /// first. The writer may still be storing a file with only earlier intents, so the time limit
+    /// restarts whenever a file is stored.
     async fn wait_for_file(&self, ticket: u64) -> bool {
         let mut states = self.state.subscribe();
         loop {
@@ -247,8 +260,9 @@ impl Journal {
         }
     }
 
-    /// Asks for a file that begins after this call, and returns whether it was stored within `limit`.
-    /// Unlike a commit, it also waits while the journal is down, and does not declare it down.
+    /// Asks the writer for a file that begins after this call, and returns whether the file was
+    /// stored within `limit`. Unlike a commit, this function also waits while the journal is down,
+    /// and its timeout does not mark the journal as down.
     pub async fn wait_for_next_file(&self, limit: Duration) -> bool {
         let (mut states, mut ticket) = (self.state.subscribe(), 0);
         self.state.send_if_modified(|state| {
@@ -288,7 +302,8 @@ impl Journal {
         })
     }
 
-    /// Returns the intents for the next file. Take its snapshot afterwards.
+    /// Returns the intents for the next file. Take the file's snapshot of the store after this
+    /// call, so that an intent that is committed in between is in at least one of the two.
     pub fn intents(&self) -> Intents {
         let state = self.state.borrow();
         Intents {
@@ -302,7 +317,7 @@ impl Journal {
         }
     }
 
-    /// Releases the commits of `intents`, whose file is durable.
+    /// Records that the file with `intents` is durable, which lets their commits proceed.
     pub fn confirm(&self, intents: &Intents) {
         self.state.send_modify(|state| {
             state.copied_ticket = intents.ticket;
@@ -324,7 +339,7 @@ impl Journal {
         let count = match read_file(&data.join(REVOCATIONS_FILE), 8) {
             Ok(None) => 0,
             Ok(Some(bytes)) => <[u8; 8]>::try_from(bytes).map_or(1, u64::from_be_bytes),
-            // The file exists only while there is at least one.
+            // The file is unreadable, but it exists only while at least one revocation is uncopied.
             Err(_) => 1,
         };
         self.state
@@ -354,20 +369,22 @@ impl Journal {
         state.late_revocations - state.copied_revocations
     }
 
-    /// Gives waiting commits their full time again, after a delay that was not the target's fault.
+    /// Restarts the time limit of the waiting commits. Call it after a delay that was not the
+    /// target's fault.
     pub fn restart_waits(&self) {
         self.state.send_modify(|state| state.restarts += 1);
     }
 
-    /// Returns whether the journal lacks a commit other than bookkeeping. An identity provider's
-    /// key set also counts, because the provider may have withdrawn a key.
+    /// Returns whether the journal lacks a commit other than bookkeeping. A write of an identity
+    /// provider's key set counts although it is bookkeeping, because the provider may have
+    /// withdrawn a key.
     pub fn lacks_changes(&self) -> bool {
         let can_wait = |table| is_bookkeeping(table) && table != Table::OidcKeySets.number();
         self.changes
             .has_key(|key| !key.first().copied().is_some_and(can_wait))
     }
 
-    /// Records that the store is current, or that this is unknown.
+    /// Records a successful check that the store is current. `None` records that this is unknown.
     pub fn set_confirmation(&self, confirmation: Option<Confirmation>) {
         self.state.send_if_modified(|state| {
             state.confirmation = confirmation;
@@ -391,7 +408,7 @@ impl Journal {
         self.state.borrow().is_passed_over
     }
 
-    /// Returns whether a commit has asked for a file.
+    /// Returns whether a commit or another caller has asked for a file that is not stored yet.
     pub fn is_awaited(&self) -> bool {
         let state = self.state.borrow();
         state.copied_ticket < state.last_ticket

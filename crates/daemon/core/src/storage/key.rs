@@ -34,7 +34,6 @@ pub struct KeyName {
     /// The owning account.
     #[cbor(n(0), with = "crate::storage::records::text")]
     pub account: AccountId,
-    /// The Region.
     #[cbor(n(1), with = "crate::storage::records::text")]
     pub region: Region,
     /// The bare id.
@@ -64,8 +63,9 @@ impl KeyName {
         arn(&self.region, &self.account, "key/", self.id.as_str())
     }
 
-    /// Returns the identity to which the key process binds derived keys. It omits the Region, so
-    /// that related multi-Region keys derive the same keys.
+    /// Returns the bytes that identify this key to the key process, which binds them into the keys
+    /// that it derives from the material. They omit the Region, so that a multi-Region key and its
+    /// replicas derive the same keys.
     pub fn identity(&self) -> Vec<u8> {
         format!("{}/{}", self.account, self.id).into_bytes()
     }
@@ -97,17 +97,17 @@ fn arn(region: &Region, account: &AccountId, kind: &str, name: &str) -> String {
 pub struct Key {
     /// Its account, Region and id.
     pub name: KeyName,
-    /// Its ARN.
     pub arn: String,
     /// The version of the record, which a commit must expect.
     pub version: u64,
-    /// Its record.
     pub record: KeyRecord,
     /// Whether every node has this version.
     pub propagation: Propagation,
-    /// Whether a standby has this version only as an intent, which the main site may not commit.
+    /// Whether this standby has the version only from an intent: a commit that the main site has
+    /// copied to the journal in advance, and may still fail to make.
     pub is_unconfirmed: bool,
-    /// A time by which imported material in `record` had expired, although it is not deleted yet.
+    /// Set to the present time in a copy of the key whose imported material has expired, but is not
+    /// deleted yet.
     expired_by: Option<UnixMillis>,
 }
 
@@ -235,10 +235,11 @@ impl Key {
         )
     }
 
-    /// Returns the id and token of the current material, for operations that do not select one.
+    /// Returns the id and key token (the encrypted form) of the current material, for operations
+    /// that do not select a material.
     ///
-    /// An Enabled key has all of its material. Fails for a key in a custom key store, because a
-    /// token alone is not enough to use such a key.
+    /// Call it only for an Enabled key, which has all of its material. Fails for a key in a custom
+    /// key store, because a key token alone is not enough to use such a key.
     pub fn material_in_use(&self) -> Result<(&MaterialId, &[u8]), Failure> {
         let material = self
             .current_material()
@@ -369,7 +370,8 @@ impl KeyRecord {
             .filter(|material| material.role == MaterialRole::Permanent)
     }
 
-    /// As [`Self::permanent_materials`], with the versions that only the Vault port uses.
+    /// As [`Self::permanent_materials`], but includes the versions that only the Vault API uses
+    /// ([`MaterialRole::TransitVersion`]).
     pub fn used_materials(&self) -> impl DoubleEndedIterator<Item = &MaterialRecord> {
         let materials = self.materials.iter();
         materials.filter(|material| !material.is_pending())

@@ -39,7 +39,9 @@ pub const SERVICES: &[(&str, &str)] = &[
     ("xray", "xray"),
 ];
 
-/// A managed renewal has no caller, so kms:ViaService is absent. It encrypts, and never decrypts.
+/// An extra statement in the policy of ACM's key. An automatic renewal has no caller, so
+/// kms:ViaService is absent and the first statement does not apply. A renewal only encrypts, so
+/// this statement does not allow decryption.
 const RENEWAL_STATEMENT: &str = r#", {
     "Sid" : "Allow Certificate Manager to encrypt the keys of renewed certificates",
     "Effect" : "Allow",
@@ -60,7 +62,8 @@ pub fn alias_names() -> impl Iterator<Item = String> {
 pub(crate) fn service(alias: &str) -> Option<&'static str> {
     let name = alias.strip_prefix(PREFIX)?;
     let names = SERVICES.iter().map(|(known, _)| *known);
-    // AWS has no KMIP service, so its alias is listed only once the key exists.
+    // KMIP is not in `SERVICES`: AWS has no such service, so its alias is listed only once its key
+    // exists.
     names
         .chain([kmip::SIGNING_NAME])
         .find(|known| *known == name)

@@ -1,18 +1,19 @@
 //! Tracks whether a version of a cached record has reached every node.
 //!
-//! A node can read a commit before the others have it. A response that the client will rely on at
-//! another node therefore waits with `Repository::propagate`.
+//! A node can read a commit before the other nodes have it. If the client may act on a response at
+//! another node, the response therefore waits for those nodes with `Repository::propagate`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use strongroom_store::Table;
 
-/// How long a serving node may seem to lack a change: the longest lease, plus the greatest
-/// difference between the clocks of two serving nodes.
+/// How long after the timestamp of a change a serving node may still lack the change: the longest
+/// lease, plus the greatest difference between the clocks of two serving nodes.
 pub(crate) const LAG_MAX: Duration = Duration::from_secs(15 * 60);
 
-/// The propagation state of one version of a cached record. Only its first readers have to wait.
+/// Whether one version of a cached record is known to have reached every node. Once a reader has
+/// waited for that, later readers need not wait.
 #[derive(Debug)]
 pub struct Propagation {
     pub(super) table: Table,

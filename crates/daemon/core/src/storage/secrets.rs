@@ -38,7 +38,7 @@ impl SecretName {
         }
     }
 
-    /// Parses an ARN, and takes all of its last part as the name.
+    /// Parses an ARN without the random suffix: its whole last part is taken as the name.
     pub fn of_partial_arn(arn: &str) -> Option<Self> {
         let mut parts = arn.strip_prefix("arn:")?.splitn(6, ':');
         let (partition, service) = (parts.next()?, parts.next()?);
@@ -77,7 +77,8 @@ impl SecretName {
     }
 }
 
-/// A secret as authorization and the reports of standbys see it.
+/// The attributes of a secret that the core needs for authorization, and for a standby's reports of
+/// last uses.
 pub trait SecretAttributes: Any + Send + Sync {
     fn arn(&self) -> &str;
 
@@ -92,7 +93,8 @@ pub trait SecretAttributes: Any + Send + Sync {
     /// Returns the stored text of the resource policy.
     fn policy_document(&self) -> Option<&str>;
 
-    /// Returns the ARNs of former primaries that the resource policy came from.
+    /// Returns the ARNs of the secrets that this secret was once a replica of, and inherited its
+    /// resource policy from. A Deny that names one of them still applies.
     fn former_primaries(&self) -> &[String];
 
     /// Returns the ARN of the primary, if this secret is a replica.
@@ -107,13 +109,14 @@ pub trait SecretAttributes: Any + Send + Sync {
     /// Returns the id of the version that has `label`, which defaults to AWSCURRENT.
     fn version_id(&self, label: Option<&str>) -> Option<&str>;
 
-    /// Returns the stored day of the last read of a version, or of the secret if it has no such
-    /// version.
+    /// Returns the stored day on which the version `version_id` was last read. If there is no such
+    /// version, returns the day on which the secret was last read.
     fn last_read(&self, version_id: &str) -> Option<Millis>;
 }
 
-/// Returns the ARN that `key_id` means in the account and Region of a secret. A caller of another
-/// account would otherwise select a key of its own.
+/// Returns the ARN of the KMS key or alias `key_id` in the account and Region of a secret. Without
+/// this, KMS would look up a bare id or alias in the caller's account, which may not be the
+/// secret's account.
 pub fn qualified_key_id(account: AccountId, region: &Region, key_id: &str) -> String {
     if key_id.starts_with("arn:") {
         return key_id.to_owned();

@@ -8,8 +8,9 @@ use super::records::Millis;
 /// The sources of a session, through its whole chain of roles.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionSources {
-    /// The mark of the latest revocation of any source's sessions when this one began, or zero.
-    /// Marks increase with time, so a revocation with a greater mark applies to this session.
+    /// The highest revocation mark when this session began, or zero. Each revocation of a source's
+    /// sessions gets a *mark*, a number above all earlier marks. If one of this session's sources
+    /// has a greater mark, it was revoked after the session began, and the revocation applies.
     #[n(0)]
     pub mark: Millis,
     /// The sources, in the order of the chain.
@@ -28,10 +29,11 @@ impl SessionSources {
 /// An access key, principal or identity provider in the chain that led to a session.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionSource {
-    /// Identifies it among the sources of all accounts.
+    /// Identifies the source among the sources of all accounts.
     #[n(0)]
     pub name: String,
-    /// The right that it used to start the next session, such as the ID of the role that it assumed.
+    /// The right that the source used to start the next session in the chain, such as the ID of the
+    /// role that it assumed. A revocation can spare the sessions of selected rights.
     #[n(1)]
     pub right: Option<String>,
 }

@@ -1,5 +1,6 @@
-//! An in-memory index of the key timers in the store. It determines only when a key is examined,
-//! never which action is taken.
+//! An in-memory index of the key timers in the store. A timer is a key's next scheduled deletion,
+//! rotation or expiry of material. The index determines only when a key is examined; the key's
+//! record determines which action is taken.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -91,7 +92,8 @@ impl Timers {
         self.index().queues.get(&kind).map_or(0, Queue::len)
     }
 
-    /// Returns the first `limit` keys, of one account or all, whose event of `kind` is due by `end`.
+    /// Returns the first `limit` keys whose event of `kind` is due by `end`, each with its due
+    /// time. If `account` is given, only its keys are returned.
     pub fn first_due(
         &self,
         (kind, end): (TimerKind, UnixMillis),
@@ -123,8 +125,8 @@ impl Timers {
         self.index().queues.values().filter_map(first_time).min()
     }
 
-    /// Returns the keys whose timers are due by `now`. Rotations come last, because they wait for
-    /// the journal.
+    /// Returns the keys whose timers are due by `now`. Rotations come last: each waits until the
+    /// journal has its new material, which would delay the other timers.
     pub fn due(&self, now: UnixMillis) -> Vec<KeyName> {
         let index = self.index();
         let due = index.queues.iter().flat_map(|(kind, queue)| {

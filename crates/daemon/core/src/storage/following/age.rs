@@ -10,15 +10,17 @@ use strongroom_base::{Clock, Instant, UnixMillis};
 pub struct Age {
     /// The creation time of the file, by the main site's clock.
     made: UnixMillis,
-    /// How far that clock is known to be ahead of this one.
+    /// How far the main site's clock is known to be ahead of the standby's clock.
     lead: Duration,
-    /// How long this and earlier processes had run with the file at the instant `noted`.
+    /// How long the standby's processes had run with this file as their last one, as of the instant
+    /// `noted`.
     reached: Duration,
     noted: Instant,
 }
 
 impl Age {
-    /// Creates the age of a file. `reached` is how long earlier processes have run with the file.
+    /// Creates the age of a file. `reached` is how long earlier processes of the standby have run
+    /// with this file as their last one.
     pub fn new(made: UnixMillis, lead: Duration, reached: Duration, clock: &dyn Clock) -> Self {
         Self {
             made,
@@ -34,8 +36,10 @@ impl Age {
             .saturating_add(clock.monotonic().since(self.noted))
     }
 
-    /// Returns the current age. Only the system clock covers the time during which no process ran.
-    /// If that clock is behind, its error is added until it is corrected.
+    /// Returns the current age. Monotonic clocks miss the time during which no process ran, so the
+    /// system clock is used too, and the greater age counts. If the system clock shows less than
+    /// the monotonic clocks have measured, it is behind. The difference is then added to the age
+    /// until the clock is corrected.
     pub fn read(self, clock: &dyn Clock) -> Duration {
         let (reached, now) = (self.reached(clock), clock.now().plus(self.lead));
         let error = self.made.plus(reached).since(now);

@@ -1,6 +1,8 @@
-//! A view of a standby's store with the intents of its last file applied. The main site
-//! acknowledges a key once its intent is copied, and may be lost before the next file contains the
-//! committed rows.
+//! A view of a standby's store with the intents of its last journal file applied. An *intent* is a
+//! commit of key material that the main site copies to the journal before making it.
+//!
+//! The main site acknowledges a new key once its intent is copied, and may be lost before the next
+//! file contains the committed rows. The standby must have the key even then.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
@@ -14,8 +16,9 @@ use strongroom_store::{
 
 use super::Following;
 
-/// A read-only engine that overlays the intents. They are not written to the store, which must keep
-/// the root hash of its last file.
+/// A read-only engine that adds the rows of the intents to the store's rows. The intents are not
+/// written to the store, because the hash of its rows must keep matching the root hash in its last
+/// file.
 pub struct Overlay {
     /// The standby's store.
     pub store: Arc<dyn Engine>,
@@ -47,7 +50,8 @@ impl Engine for Overlay {
         let intents = self.following.intents.load_full();
         let limit = limit.min(SCAN_ENTRIES_MAX);
         let (mut merged, mut start) = (BTreeMap::new(), after.map(<[u8]>::to_vec));
-        // Deletions shorten a page, and callers take a short page for the last one.
+        // An intent that deletes a row shortens the page, and callers treat a short page as the
+        // last one. Therefore read on until the page is full.
         loop {
             let page = self
                 .store

@@ -37,7 +37,8 @@ fn following() -> Arc<Following> {
 
 #[test]
 fn a_wrong_clock_raises_the_age_until_it_is_corrected() {
-    // The file was made at hour 100. Each case has the age from an earlier process, and readings.
+    // The file was made at hour 100. Each case has a name, the age that earlier processes have
+    // measured, successive readings of the system and monotonic clocks, and the expected age.
     type Readings = &'static [(i64, u64)];
     let cases: [(&str, u64, Readings, u64); 8] = [
         ("both clocks run", 0, &[(100, 0), (103, 3)], 3),
@@ -63,7 +64,8 @@ fn a_wrong_clock_raises_the_age_until_it_is_corrected() {
 
 #[test]
 fn a_main_clock_that_is_ahead_hides_no_time_between_two_processes() {
-    // The file was made at hour 90 of this clock, and the standby has started again at hour 97.
+    // By the standby's clock, the file was made at hour 90, and the standby has restarted at hour
+    // 97.
     let clocks = Clocks(Mutex::new((97, 0)));
     let age = Age::new(UnixMillis(100 * HOUR), hours(10), hours(0), &clocks);
     assert_eq!(age.read(&clocks), hours(7));

@@ -22,7 +22,7 @@ fn read(after: Option<&Cursor>, limit: usize) -> Result<Listed<usize>, Failure> 
     })
 }
 
-/// What comes of `work`, and how often it let others go first.
+/// Polls `work` to completion, and returns its output and the number of times that it yielded.
 fn pauses<T>(work: impl Future<Output = Result<T, Failure>>) -> (T, usize) {
     let mut work = pin!(work);
     let mut context = Context::from_waker(Waker::noop());
