@@ -1,5 +1,6 @@
-//! Where a node keeps the audit logs of other nodes, and how much of its own log they have. The
-//! CloudTrail service does the copying; see `docs/design/audit.md`.
+//! Where a node keeps the audit logs of other nodes, and how much of its own log they have. A
+//! *holder* is another node that keeps a copy of this node's log. The CloudTrail service does the
+//! copying; see `docs/design/audit.md`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -46,13 +47,14 @@ pub enum Lag {
     Unsupported,
     /// Its disk is nearly full.
     NoRoom,
-    /// The log does not continue the copy.
+    /// This node's log is not a continuation of the copy, as after a return to a snapshot.
     Diverged,
     /// A file cannot be read or written, for this reason.
     Failed(String),
 }
 
-/// Returns the folder of the copy of the log `id`, within the folder `log` of this node's own.
+/// Returns the folder that holds the copy of the log `id`. `log` is the folder of this node's own
+/// log.
 pub fn copy_folder(log: &Path, id: &[u8; 16]) -> PathBuf {
     log.join(COPIES_FOLDER).join(hex::encode(id))
 }
@@ -94,8 +96,9 @@ impl Holders {
         });
     }
 
-    /// Waits until every present node that keeps up has the log up to `end`. Returns `false` if no
-    /// other node has that much, although one could.
+    /// Waits until every other present node has the log up to `end`, skipping the nodes that are
+    /// late. Returns `false` if no other node has the log that far, although at least one is
+    /// configured to keep a copy.
     pub async fn wait(&self, nodes: &Nodes, end: LogPosition) -> bool {
         if !nodes.copies_audit_log() {
             return true;

@@ -1,4 +1,4 @@
-//! An S3 data event between its selection and the end of its call.
+//! An S3 data event that a trail has selected for logging, and whose call has not ended yet.
 
 use strongroom_audit::Record;
 

@@ -1,6 +1,9 @@
-//! The keys that sign the audit log: Ed25519 for checkpoints and RSA-2048 for digest files. Only
-//! the key process sees the private keys. This module holds their tokens and public keys, and never
-//! uses them for another purpose.
+//! The keys that sign the audit log: Ed25519 for checkpoints and RSA-2048 for digest files. A
+//! *checkpoint* is a signature within the log that covers all records before it. A *digest file* is
+//! CloudTrail's signed list of delivered log files.
+//!
+//! Only the key process sees the private keys. This module holds their *tokens*, which are the
+//! private keys in encrypted form, and their public keys. It never uses them for another purpose.
 
 mod checkpoints;
 pub mod upkeep;
@@ -75,7 +78,7 @@ impl From<CallError> for Unsigned {
 pub struct AuditKeys {
     key_process: KeyProcess,
     held: ArcSwap<Held>,
-    /// The records of the held keys.
+    /// The records from which `held` was built. The lock also serializes refreshes.
     refreshing: Mutex<Vec<AuditKeyRecord>>,
 }
 
@@ -117,7 +120,8 @@ impl AuditKeys {
         let readable = records.readable_audit_keys()?;
         let is_complete = readable.skipped == 0;
         let mut current = readable.without_versions().records;
-        // A key whose record was damaged since it was read signs until it is replaced.
+        // If some records are unreadable, keep the keys that were loaded before and are now
+        // missing. A key whose record has been damaged thus goes on signing until it is replaced.
         for key in previous.iter() {
             if !is_complete && current.iter().all(|other| other.id != key.id) {
                 current.push(key.clone());
@@ -129,8 +133,9 @@ impl AuditKeys {
         Ok(())
     }
 
-    /// Asks the key process to sign the state of the log of `writer` after `sequence` records. The
-    /// command is sent immediately, even if the future is awaited later.
+    /// Asks the key process to sign a checkpoint: the log with the ID `writer` has the chain hash
+    /// `link` after `sequence` records. The command is sent immediately, even if the future is
+    /// awaited later.
     ///
     /// # Errors
     /// [`Unsigned`], with [`CheckpointRefused`](strongroom_key_protocol::Code::CheckpointRefused) if the

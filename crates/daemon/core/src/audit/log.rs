@@ -4,6 +4,18 @@
 //!
 //! A record that cannot be written fails its call, and a failed sync aborts the process. Writing
 //! never waits for the key process.
+//!
+//! Terms of this module and its children:
+//!
+//! - A *segment* is one file of the log. It consists of *frames*, such as a header, records and
+//!   checkpoints.
+//! - The *link* of a frame is the hash of the chain up to and including that frame.
+//! - A *checkpoint* is a signature over the number of records and the link of the last record.
+//! - The *keeper* is the background thread that syncs the log and requests checkpoints.
+//! - The *reserve* is preallocated disk space that keeps the log writable on a full disk.
+//! - The *witness* is a file outside the log's folder that notes where the log ends.
+//! - The *outbox* is a table of the store in which the records of changes wait for the log.
+//! - *Pruning* removes the oldest segments.
 
 mod compressed;
 pub mod content;
@@ -108,7 +120,8 @@ pub struct AuditLog {
     /// Changes only while the writer is locked.
     origin: Mutex<Origin>,
     damaged: Vec<(PathBuf, Metadata)>,
-    /// Held while the witness is written, so that an older end never replaces a newer one.
+    /// Held while the witness is written, so that a note of an older end of the log never
+    /// overwrites the note of a newer end.
     noting: Mutex<()>,
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
@@ -129,8 +142,9 @@ struct Origin {
 struct Shared {
     writer: Mutex<Writer>,
     cells: Arc<Cells>,
-    /// The records queued during one turn of a runtime, which are written together. Each worker has
-    /// one batch, and all other threads share another.
+    /// The queued records. Those that a runtime's ready tasks queue before the writing task gets to
+    /// run form a batch, and are written together. Each worker thread has its own batch, and all
+    /// other threads share one more.
     batches: [Mutex<Vec<Entry>>; 1 + WORKERS_MAX],
     messages: Weak<mpsc::SyncSender<Message>>,
 }
@@ -166,8 +180,8 @@ impl AuditLog {
             ending.intact_length = None;
             ending.last_number = ending.last_number.max(end.position.segment);
             witness.lost.get_or_insert(end);
-            // Otherwise the next start could mistake the new segment for the remainder of a pruned
-            // log.
+            // Store the loss now. Otherwise the next start could find only the new segment, and
+            // conclude that the missing segments before it were pruned.
             if let Err(error) = witness.write(folder) {
                 tracing::warn!(%error, "cannot note that the audit log has lost its end");
             }
@@ -186,7 +200,7 @@ impl AuditLog {
             false => LogPosition::start_of(segment.number()),
         };
         for (path, found) in &mut ending.damaged {
-            // The release of a reserve changes the status of its file.
+            // Freeing the reserve of a segment changes its file's metadata, so read that again.
             *found = path.metadata()?;
         }
 
@@ -224,7 +238,7 @@ impl AuditLog {
         &self.folder
     }
 
-    /// Returns the damaged segments that opening the log found, as they were then.
+    /// Returns the damaged segments that opening the log found, with their metadata at that time.
     pub fn damaged_segments(&self) -> &[(PathBuf, Metadata)] {
         &self.damaged
     }
@@ -248,7 +262,8 @@ impl AuditLog {
         wait.await.map_err(|_| NotWritten)?
     }
 
-    /// Appends records from the outbox, which share their syncs. On success, all are on disk.
+    /// Appends records from the outbox, without a separate sync for each. On success, all are on
+    /// disk.
     ///
     /// # Errors
     /// [`NotWritten`] if one of them fails; others may have been written.
@@ -288,9 +303,9 @@ impl AuditLog {
         Ok(())
     }
 
-    /// Appends pairs of event ID and payload as [`AuditLog::append_all`] does. It skips records
-    /// that the log already holds, because they were moved earlier or were found when it was
-    /// opened.
+    /// Appends pairs of event ID and payload as [`AuditLog::append_all`] does. It skips the records
+    /// that the log already holds: those that an earlier call appended, and those that were found
+    /// at the end of the log when it was opened.
     ///
     /// # Errors
     /// The same as [`AuditLog::append_all`].
@@ -321,9 +336,10 @@ impl AuditLog {
         LogPosition::start_of(locked(&self.origin).start.segment)
     }
 
-    /// Replaces the log of a server whose store adopts the changes of another run, whose log had
-    /// reached `last_segment`. Call it before the store's records are opened. It blocks, and its
-    /// effect is durable.
+    /// Replaces the log with a new one when the store adopts changes that another run of this
+    /// server made, as after a return to a snapshot. The log of that run had reached
+    /// `last_segment`. Call it before the store's records are opened. It blocks, and its effect is
+    /// durable.
     ///
     /// # Errors
     /// The same as [`AuditLog::replace`].
@@ -337,11 +353,12 @@ impl AuditLog {
         self.replace(env, fork)
     }
 
-    /// Continues in a new log, which begins with the records after `fork`. It blocks, and does nothing
-    /// if that log is already replaced.
+    /// Continues in a new log with a new ID, which begins with the records that follow `fork`. It
+    /// blocks, and does nothing if the log that `fork` names has already been replaced.
     ///
     /// # Errors
-    /// If the new log cannot be written, or a backup or pruning uses the segments. The log is unchanged.
+    /// If the new log cannot be written, or a backup or pruning is using the segments. The log is
+    /// then unchanged.
     pub fn replace(&self, env: &Env, fork: Fork) -> io::Result<()> {
         let mut writer = self.shared.writer();
         if fork.log != self.id() {
@@ -369,21 +386,23 @@ impl AuditLog {
         self.shared.writer().durable.position
     }
 
-    /// Continues in a new segment if the open one was removed, renamed, shortened or replaced, and
-    /// returns whether it was. It blocks.
+    /// Continues in a new segment if the open segment's file was removed, renamed, shortened or
+    /// replaced, and returns whether any of that happened. It blocks.
     pub fn leave_displaced_segment(&self) -> bool {
         let is_displaced = self.shared.writer().leave_displaced_segment();
         if is_displaced {
-            // The reserve may have been released for the new segment.
+            // The reserve may have been freed to make room for the new segment, and the keeper must
+            // then restore it.
             self.shared.call_keeper();
         }
         is_displaced
     }
 
-    /// Notes the durable end outside the log's folder, for the next start to check. It blocks.
+    /// Writes the durable end to the witness, so that the next start can check that the log still
+    /// reaches it. It blocks.
     ///
     /// # Errors
-    /// If that file cannot be written.
+    /// If the witness cannot be written.
     pub fn note_end(&self) -> io::Result<()> {
         let _noting = locked(&self.noting);
         let witness = {
@@ -399,7 +418,7 @@ impl AuditLog {
     /// Returns the fork with which to [replace](AuditLog::replace) a log that has lost its end. It blocks.
     ///
     /// # Errors
-    /// If the remains of that segment cannot be read.
+    /// If the remains of the segment in which the log ended cannot be read.
     pub fn fork_of_lost_end(&self) -> io::Result<Option<Fork>> {
         let Some(lost) = self.shared.writer().lost() else {
             return Ok(None);
@@ -431,13 +450,14 @@ impl AuditLog {
         self.known().add(event_ids);
     }
 
-    /// Forgets these event IDs, once their outbox entries are deleted and cannot be moved again.
+    /// Forgets these event IDs. Call it once their outbox entries are deleted, because the records
+    /// can then no longer arrive a second time.
     pub(crate) fn forget_known<'i>(&self, event_ids: impl Iterator<Item = &'i String>) {
         self.known().forget(event_ids);
     }
 
-    /// Forgets the event IDs that were found when the log was opened, once the outbox holds none of
-    /// them.
+    /// Forgets the event IDs that were found when the log was opened. Call it once the outbox holds
+    /// none of those records.
     pub(crate) fn forget_start(&self) {
         self.known().forget_start();
     }
@@ -448,7 +468,7 @@ impl AuditLog {
         is_record && payload.len() <= PAYLOAD_BYTES_MAX
     }
 
-    /// Shows all further records to `observer`, unless the log already has one.
+    /// Shows all further records to `observer`, unless the log already has an observer.
     pub fn observe_with(&self, observer: Observer) {
         self.observer.get_or_init(|| observer);
     }
@@ -484,19 +504,20 @@ impl AuditLog {
         self.shared.writer().limit_segments(limits)
     }
 
-    /// Starts a new segment, on a full disk once there is room. If that fails, it logs the cause and
-    /// continues in the current one.
+    /// Starts a new segment. On a full disk, that is postponed until there is room. If starting it
+    /// fails, this logs the cause and continues in the current segment.
     pub fn begin_segment(&self) {
         self.leave_segment(Reason::Routine);
     }
 
-    /// As [`AuditLog::begin_segment`], but also on a full disk, if the reserve still has the space
-    /// for a next segment.
+    /// As [`AuditLog::begin_segment`], but a full disk does not postpone it as long as the reserve
+    /// still has the space for the next segment.
     pub fn begin_segment_for_pruning(&self) {
         self.leave_segment(Reason::Pruning);
     }
 
-    /// Allocates what the reserve lacks, before another program takes the space that was just freed.
+    /// Allocates the missing part of the reserve now. Call it after freeing disk space, before
+    /// another program can take that space.
     pub fn retake_reserve(&self) {
         self.shared.writer().retake_reserve();
         self.shared.call_keeper();
@@ -504,7 +525,7 @@ impl AuditLog {
 
     fn leave_segment(&self, reason: Reason) {
         self.shared.writer().begin_segment(reason);
-        // The keeper looks for room if the reserve is no longer whole.
+        // If the reserve is no longer fully allocated, the keeper keeps trying to restore it.
         self.shared.call_keeper();
     }
 
@@ -618,7 +639,6 @@ impl Shared {
     }
 }
 
-/// The event ids of records.
 type EventIds = HashSet<String>;
 
 #[cfg(test)]

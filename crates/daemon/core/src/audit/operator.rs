@@ -10,19 +10,21 @@ tokio::task_local! {
     static CURRENT: Option<Operator>;
 }
 
-/// The peer of the admin socket. Its names have the form `unix:alice`, unlike any in IAM.
+/// The user at the other end of the admin socket. The names have the form `unix:alice`, which no
+/// IAM name has.
 #[derive(Clone, Debug, Encode, Decode)]
 pub struct Operator {
-    /// The user of the process, who is root or the server's own.
+    /// The user of the connecting process: root or the server's own user.
     #[n(0)]
     user: String,
-    /// The user who logged in, if that is another, as with `sudo`.
+    /// The user who originally logged in, if that differs from `user`, as with `sudo`.
     #[n(1)]
     login: Option<String>,
 }
 
 impl Operator {
-    /// Names the process `pid` of the user `uid`. The login is unknown if `/proc` hides that process.
+    /// Returns the operator who runs the process `pid` as the user `uid`. The login is unknown if
+    /// `/proc` hides that process.
     pub fn of_process(uid: u32, pid: Option<i32>) -> Self {
         let name = |uid| format!("unix:{}", user_name(uid));
         let login = pid
@@ -36,7 +38,7 @@ impl Operator {
         }
     }
 
-    /// Returns the additional data of a record.
+    /// Returns the operator's names as the additional data of an audit record.
     pub(super) fn to_additional(&self) -> Value {
         let login = self.login.as_deref().map(|login| (OPERATOR_LOGIN, login));
         Value::texts([(OPERATOR, self.user.as_str())].into_iter().chain(login))

@@ -19,11 +19,12 @@ use crate::storage::repository::{Changes, OutboxEntry};
 
 /// The number of records that are moved at once, and deleted in one commit.
 const PAGE: usize = 250;
-/// The number of pages that one run moves. The rest waits for the next tick.
+/// The number of pages that one run moves. The rest waits for the next run.
 const PAGES_PER_TURN: usize = 32;
 /// The maximum number of damaged entries that are tracked.
 const DAMAGED_MAX: usize = 65_536;
-/// The most entries that stay because no other node has their records.
+/// In a cluster, the most entries that are kept in the outbox because no other node has a copy of
+/// their records yet.
 const UNCOPIED_MAX: usize = 1000;
 
 /// The state of moving records from the outbox to the log.
@@ -32,7 +33,8 @@ pub struct Outbox {
     damaged: Mutex<Damaged>,
     /// Whether the entries from before the unsealing have reached the log.
     is_recovered: AtomicBool,
-    /// The nodes that must have a record before its entry is deleted.
+    /// The other nodes' copies of this node's log. Before an entry is deleted, they get time to
+    /// receive its record.
     pub holders: Holders,
 }
 
@@ -84,7 +86,9 @@ pub async fn empty(state: &State, log: &AuditLog, outbox: &Outbox) -> Result<(),
     Ok(())
 }
 
-/// Marks the records that another node, or this one before a restart, has written but not deleted.
+/// Finds the `entries` whose records are already in an audit log, and makes `log` skip them.
+/// Another node, or this node before a restart, may have logged a record without deleting its
+/// entry.
 async fn skip_logged(
     state: &State,
     log: &AuditLog,
@@ -111,8 +115,8 @@ async fn skip_logged(
 }
 
 /// Appends `entries` to the log, and deletes them from the outbox. A crash between the two steps
-/// leaves a record in both, so the log skips those that it already holds. Up to `room` entries stay
-/// in the outbox while no other node has their records.
+/// leaves a record in both places, so the log skips the records that it already holds. While no
+/// other node has a copy of the records, up to `room` entries stay in the outbox.
 async fn move_all(
     state: &State,
     log: &AuditLog,
@@ -137,7 +141,8 @@ async fn move_all(
             return Ok(());
         }
     }
-    // On a full disk, this frees pages for the records of further revocations.
+    // The deletion may use the store's reserve. On a full disk, it frees pages of the store for the
+    // outbox entries of further revocations.
     let changes = Changes::default().using_reserve();
     let changes = entries.iter().fold(changes, Changes::delete_outbox);
     state.records.commit_from_any_node(changes).await?;

@@ -8,9 +8,10 @@ use strongroom_base::Instant;
 
 /// The most requests that await their outcome. One gateway runs at most 512.
 const REQUESTS_MAX: usize = 65_536;
-/// After this time the events are written without an outcome: the gateway may have crashed.
+/// After this time the events are written without an outcome, because the gateway may have crashed.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(15 * 60);
-/// How long a late report is still recognized, so that a slow upload does not fail at its end.
+/// How long a request stays known after its admission. The gateway can report its outcome until
+/// then, so that a slow upload does not fail at its end.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The part of a request that an event describes.
@@ -24,7 +25,8 @@ pub enum Subject {
     Deletion(usize),
 }
 
-/// The events of one request. A request that is admitted twice still has one for each subject.
+/// The events of one request. A request that is admitted twice still has only one event for each
+/// subject.
 pub type Events<E> = BTreeMap<Subject, E>;
 
 /// Too many requests await their outcome.
@@ -70,7 +72,8 @@ impl<E> PendingEvents<E> {
         overdue
     }
 
-    /// Returns all events. Their requests stay known, so that a later report succeeds.
+    /// Takes the events of all requests. The requests stay known, so that a later report of their
+    /// outcome succeeds.
     pub fn take_all(&self) -> Vec<E> {
         let mut all = Vec::new();
         for (_, events) in self.lock().values_mut() {

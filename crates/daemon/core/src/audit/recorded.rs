@@ -17,8 +17,8 @@ use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
 mod names;
 use names::Names;
 
-/// The maximum number of withheld strings, which no valid request reaches. With more, the whole
-/// error message is masked.
+/// The maximum number of strings to mask in an error message, which no valid request reaches. With
+/// more, the whole message is masked.
 const WITHHELD_MAX: usize = 64;
 /// The length of a one-time code. A shorter string cannot be a complete code.
 const CODE_BYTES: usize = 6;
@@ -65,8 +65,8 @@ pub fn output<S: Shape>(output: &S) -> Value {
     }
 }
 
-/// Masks the withheld values of `input` in the error message `text`. A validation error quotes the
-/// invalid value, which may be one of them.
+/// Masks the values of `input` that must never be recorded in the error message `text`. A
+/// validation error quotes the invalid value, which may be such a secret.
 pub fn message(input: &Input<'_>, text: String) -> String {
     let mut withheld = Vec::new();
     match input {
@@ -112,7 +112,7 @@ fn collect_texts<'j>(json: &'j Json<'_>, found: &mut Vec<&'j str>) {
     }
 }
 
-/// `{"keyId": …}`.
+/// Returns the object `{"keyId": id}`.
 pub(crate) fn key_id(id: &str) -> Value {
     Value::texts([("keyId", id)])
 }

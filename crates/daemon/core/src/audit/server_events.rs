@@ -23,8 +23,8 @@ const HOLD_EVENT: &str = "HoldServer";
 /// The operations that put a copy of a server into service.
 pub const RESTORING_EVENTS: [&str; 3] = [ROLLBACK_EVENT, PROMOTION_EVENT, HOLD_EVENT];
 
-/// Returns whether `record` puts a copy of a server into service. The log lacks the calls that the
-/// original served after the copy was made.
+/// Returns whether `record` shows that a copy of a server was put into service. Before such a
+/// record, the log lacks the calls that the original served after the copy was made.
 pub fn ends_restore(record: &Record) -> bool {
     record.service == OPERATORS
         && matches!(record.outcome, Outcome::Success)
@@ -103,7 +103,8 @@ pub fn of_rollback(env: &Env, mismatch: &Mismatch, reason: &str) -> Result<Recor
     })
 }
 
-/// Returns the record of a principal of `account` using a control of a development server.
+/// Returns the record that a principal of `account` used a control of a development server, such as
+/// fault injection or moving the clock.
 pub fn of_control(
     env: &Env,
     operation: &str,

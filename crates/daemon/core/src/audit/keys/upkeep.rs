@@ -1,6 +1,8 @@
 //! Maintains the audit signing keys: creates missing keys, replaces keys before they expire, and
 //! writes the public keys beside the log. It never creates a key while the existing ones cannot be
 //! listed.
+//!
+//! A key's *token* is its private key in encrypted form, which only the key process can use.
 
 use std::io;
 use std::path::Path;
@@ -90,8 +92,9 @@ impl Found {
             .max_by_key(|stored| stored.record.created)
     }
 
-    /// Returns the digest key to delete if the store has no room for a replacement of `lost`: the
-    /// oldest one, preferring keys that can no longer sign.
+    /// Returns the digest key to delete if the store already has the maximum number of audit keys:
+    /// the oldest digest key, preferring those that can no longer sign. It is never `lost`, the key
+    /// that is being replaced.
     fn surplus(&self, lost: Option<&Stored<AuditKeyRecord>>) -> Option<&Stored<AuditKeyRecord>> {
         if self.0.len() < AUDIT_KEYS_MAX {
             return None;
@@ -108,8 +111,9 @@ fn end_of(key: &AuditKeyRecord) -> Option<UnixMillis> {
     key.expires.map(UnixMillis::from)
 }
 
-/// Returns whether `key` exists and the key process accepts its token. It refuses a token under a
-/// retired domain key, as in a store that was restored from an old copy.
+/// Returns whether `key` exists and the key process accepts its token. The key process refuses a
+/// token that is encrypted under a retired domain key, as in a store that was restored from an old
+/// copy.
 async fn signs(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bool, Failure> {
     let Some(token) = key.and_then(|stored| stored.record.token.as_deref()) else {
         return Ok(false);

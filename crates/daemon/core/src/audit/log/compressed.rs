@@ -1,9 +1,9 @@
 //! The format of a compressed segment (docs/reference/formats.md): a descriptor and a table of
-//! blocks in skippable Zstandard frames, and then each block in an ordinary one. `zstd -d` therefore
-//! restores the segment.
+//! blocks, each in a skippable Zstandard frame, and then each block of the segment in an ordinary
+//! Zstandard frame. `zstd -d` therefore restores the segment.
 //!
-//! The descriptor has both ends of the segment, so the chain can be followed from one segment to the
-//! next without decompressing either.
+//! The descriptor has the first frames and the last bytes of the segment, so the hash chain can be
+//! followed from one segment to the next without decompressing either.
 
 use std::io::{self, ErrorKind, Read};
 
@@ -13,8 +13,9 @@ use strongroom_audit::{Header, LogReader};
 use strongroom_crypto::digest::sha256;
 use zstd::bulk::Compressor;
 
-/// RFC 8878 §3.1.2: one of the magic numbers of skippable frames. The first byte of a plain segment
-/// is zero, because it is the highest byte of a frame's length.
+/// RFC 8878 §3.1.2: one of the magic numbers of skippable frames. No plain segment begins with it,
+/// because the first byte of a plain segment is the highest byte of a frame's length, and thus
+/// zero.
 const MAGIC: [u8; 4] = 0x184d_2a53_u32.to_le_bytes();
 /// The magic number and the length of the skippable frame.
 pub(super) const PREFIX_BYTES: usize = 8;
@@ -24,7 +25,8 @@ const FORMAT: u8 = 1;
 const LEVEL: i32 = 1;
 /// Smaller segments are not compressed, because that would save too few disk blocks.
 pub const COMPRESSIBLE_BYTES_MIN: u64 = 16 << 10;
-/// Bounds the memory for a segment, which exceeds its usual limit while the disk is full.
+/// The most bytes of a segment that are read into memory. It is well above the usual size limit of
+/// a segment, because the open segment grows beyond that limit while the disk is full.
 pub(super) const CONTENT_BYTES_MAX: u64 = 128 << 20;
 /// The size limit of a skippable frame. It exceeds both the block table of the largest segment and
 /// the three log frames that a descriptor can contain.
@@ -39,13 +41,13 @@ pub(super) struct Descriptor {
     /// The length of the content.
     #[n(0)]
     pub(super) length: u64,
-    /// Its frames up to and including the first record.
+    /// The content's log frames up to and including the first record.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub(super) head: Vec<u8>,
-    /// The check value of its last frame.
+    /// The check value of the content's last frame: the first eight bytes of its chain hash.
     #[cbor(n(2), with = "minicbor::bytes")]
     pub(super) check: [u8; 8],
-    /// The length of the Zstandard frames that follow it.
+    /// The length of the Zstandard frames that follow the descriptor.
     #[n(3)]
     pub(super) frame_bytes: u64,
 }
@@ -64,12 +66,12 @@ pub(super) struct StoredBlock {
 pub struct Content {
     /// The frames, as the server wrote them.
     pub bytes: Vec<u8>,
-    /// Whether all of them are known to be intact. Otherwise the reader must check the chain.
+    /// Whether all the frames are known to be intact. Otherwise the reader must check the chain.
     pub is_intact: bool,
 }
 
-/// Returns the length of the skippable frame that begins with `prefix`. A file that begins with one is
-/// compressed.
+/// Returns the length of the skippable frame that begins with `prefix`, or `None` if `prefix`
+/// begins no skippable frame. A segment's file is compressed if it begins with a skippable frame.
 pub(super) fn skippable_length(prefix: &[u8]) -> Option<usize> {
     let length = u32::from_le_bytes(*prefix.strip_prefix(&MAGIC)?.first_chunk()?);
     let length = usize::try_from(length).ok()?.min(SKIPPABLE_BYTES_MAX);
@@ -93,7 +95,7 @@ pub(super) fn to_skippable(value: &impl Encode<()>) -> io::Result<Vec<u8>> {
 }
 
 impl Descriptor {
-    /// Returns whether `content` has the described length and ends.
+    /// Returns whether `content` has the described length, first frames and last bytes.
     pub(super) fn describes(&self, content: &[u8]) -> bool {
         content.len() as u64 == self.length
             && content.starts_with(&self.head)
@@ -102,8 +104,9 @@ impl Descriptor {
 }
 
 impl Content {
-    /// Returns the content of a file, whether that is compressed or not. If a compressed file is
-    /// damaged, the content is its readable frames, followed by damage.
+    /// Returns the content of a file, whether the file is compressed or not. If a compressed file
+    /// is damaged, the content is its readable frames, followed by a marker that readers report as
+    /// damage.
     pub fn of_stored(stored: Vec<u8>) -> Self {
         let Some(start) = skippable_length(&stored) else {
             return Self {
@@ -123,7 +126,8 @@ impl Content {
             };
         }
         let mut bytes = Vec::new();
-        // The bytes before the error are kept, and the chain shows which of them are right.
+        // The bytes that were decompressed before the error are kept. The reader's check of the
+        // hash chain shows which of them are right.
         let _damaged = zstd::Decoder::with_buffer(frames)
             .and_then(|decoder| decoder.take(CONTENT_BYTES_MAX).read_to_end(&mut bytes));
         bytes.truncate(whole_frames(&bytes));
@@ -156,7 +160,8 @@ pub(super) fn compress(content: &[u8]) -> io::Result<Option<Vec<u8>>> {
         return Ok(None);
     };
     let frames = compress_blocks(content)?;
-    // The result replaces the only copy.
+    // The compressed file will replace the only copy of the segment, so check that it decompresses
+    // correctly.
     if zstd::bulk::decompress(&frames, content.len())? != content {
         return Err(io::Error::other(
             "the compressed segment differs from the original",

@@ -1,6 +1,7 @@
 //! Reads a segment in whichever form its file has (docs/design/audit.md): plain, compressed, or
-//! evicted to the backup target. The name is the same in each form, and positions always refer to the
-//! plain content, so only this module tells them apart. All functions block.
+//! evicted. The file of an *evicted* segment has only a descriptor, and the content is in the
+//! backup target. The file's name is the same in each form, and positions always refer to the plain
+//! content, so only this module distinguishes the forms. All functions block.
 
 use std::fs::File;
 use std::io::{self, BufReader, Cursor, ErrorKind, Read};
@@ -35,14 +36,14 @@ pub struct SegmentId {
     pub number: u64,
     /// Its length.
     pub length: u64,
-    /// Its last bytes, which depend on the whole log before them.
+    /// Its last bytes. They are part of the chain hash, and so depend on the whole log before them.
     pub check: [u8; 8],
 }
 
 /// Provides the segments that were evicted.
 pub trait SegmentSource: Send + Sync {
-    /// Returns the stored form of a segment, or the cause and remedy for an operator. It blocks for a
-    /// limited time.
+    /// Returns the stored form of a segment. The error is a message for an operator, with the cause
+    /// and the remedy. It blocks for a limited time.
     fn fetch(&self, segment: SegmentId) -> Result<Vec<u8>, String>;
 }
 
@@ -72,7 +73,7 @@ pub(super) enum Form {
     Salvaged(Vec<u8>),
 }
 
-/// Makes `source` provide the evicted segments below the folder `log`, for as long as it exists.
+/// Makes `source` provide the evicted segments below the folder `log`, until `source` is dropped.
 pub fn attach(log: &Path, source: &Arc<dyn SegmentSource>) {
     let mut sources = locked(&SOURCES);
     sources.retain(|(folder, source)| folder != log && source.strong_count() > 0);
@@ -159,7 +160,8 @@ impl StoredSegment {
         }
     }
 
-    /// Returns the length of its file, or the length that an evicted one had.
+    /// Returns the length of its file. For an evicted segment, that is the length before the
+    /// eviction.
     pub fn stored_length(&self) -> u64 {
         match &self.form {
             Form::Compressed {
@@ -199,8 +201,9 @@ impl StoredSegment {
         })
     }
 
-    /// Returns a value that changes with its content. A repair sets the change time of a plain file,
-    /// even if it keeps all else.
+    /// Returns a value that changes whenever its content does. For a plain file, the value includes
+    /// the change time (`ctime`), which a repair of the file updates even if it keeps the inode and
+    /// the length.
     ///
     /// # Errors
     /// If the file cannot be examined.
@@ -288,7 +291,8 @@ impl StoredSegment {
     /// Returns its whole content.
     ///
     /// # Errors
-    /// If the file cannot be read, or with [`Unfetched`] if its source cannot.
+    /// If the file cannot be read, or with [`Unfetched`] if the segment is evicted and its
+    /// [`SegmentSource`] cannot provide it.
     pub fn content(&self) -> io::Result<Content> {
         let content = Content::of_stored(self.stored()?);
         match &self.form {
@@ -303,7 +307,7 @@ impl StoredSegment {
         }
     }
 
-    /// Returns the bytes of its file, or of its copy if it is evicted.
+    /// Returns the bytes of its file or, if it is evicted, of its copy in the backup target.
     ///
     /// # Errors
     /// The same as [`Self::content`].
@@ -327,7 +331,7 @@ impl StoredSegment {
             .ok_or_else(|| NO_SOURCE.to_owned())
             .and_then(|source| source.fetch(id));
         fetched.map_err(|cause| match self.path.try_exists() {
-            // Pruning has removed the file and its copy.
+            // Pruning has removed both the file and its copy in the backup target.
             Ok(false) => ErrorKind::NotFound.into(),
             _ => io::Error::other(Unfetched(cause)),
         })

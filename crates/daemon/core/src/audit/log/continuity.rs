@@ -1,5 +1,6 @@
 //! Finds missing and shortened segments by comparing each header with the end of the segment before
-//! it. That usually takes two short reads for each segment, and verifies nothing. All functions block.
+//! it. That usually takes two short reads for each segment, and verifies no hash or signature. All
+//! functions block.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -12,24 +13,26 @@ use strongroom_store::{read_file, replace_file};
 use super::content::StoredSegment;
 use super::segments::LogPosition;
 
-/// Each frame ends with this many bytes of its link.
+/// Each frame ends with its check value: this many bytes of its link, the hash of the chain up to
+/// that frame.
 const CHECK_BYTES: u8 = 8;
 const CHUNK_BYTES: u32 = 1 << 16;
-/// Lists the accepted breaks, in the folder of the log.
+/// The file in the log's folder that lists the breaks that an operator has accepted.
 const ACCEPTED_FILE: &str = "accepted-gaps";
 const ACCEPTED_BYTES_MAX: u64 = 1 << 20;
 
 /// A segment whose predecessor is missing or lacks its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Break {
-    /// The end of the nearest earlier segment. There is none if the log begins here, as it also
-    /// does after pruning.
+    /// The end of the nearest earlier segment, or `None` if there is no earlier segment, which is
+    /// also the case after pruning.
     pub earlier_end: Option<LogPosition>,
     /// The header of the segment.
     pub header: Header,
 }
 
-/// Both sides of a break, so that a break that grows is a new one.
+/// The end of the segment before a break, and the number of the segment after it. An accepted break
+/// is identified by both, so it counts as a new break if it grows.
 type Bounds = (Option<LogPosition>, u64);
 
 impl Break {
@@ -46,7 +49,7 @@ pub fn breaks(listed: &[(u64, PathBuf)]) -> io::Result<Vec<Break>> {
     let (mut found, mut next) = (Vec::new(), None::<Header>);
     for (number, path) in listed.iter().rev() {
         let (header, length, is_continued) = match examine(path, next.as_ref()) {
-            // Pruning or a replacement removed it just now.
+            // Pruning or a replacement of the log removed the segment after it was listed.
             Err(error) if is_absent(&error) => continue,
             examined => examined.map_err(|error| in_file(path, &error))?,
         };
@@ -72,7 +75,8 @@ pub fn breaks(listed: &[(u64, PathBuf)]) -> io::Result<Vec<Break>> {
     Ok(found)
 }
 
-/// Returns since when the `listed` segments are continuous, if earlier records are missing.
+/// Returns the time since which the `listed` segments have no break, or `None` if no earlier
+/// records are missing.
 ///
 /// # Errors
 /// The same as [`breaks`].
@@ -85,8 +89,8 @@ pub fn continuous_since(listed: &[(u64, PathBuf)]) -> io::Result<Option<UnixMill
         .max())
 }
 
-/// Returns those of the breaks `found` in the folder `log` that no operator has accepted. A damaged
-/// list accepts none.
+/// Returns the breaks among `found` that no operator has accepted for the log in the folder `log`.
+/// If the list of accepted breaks is damaged, no break counts as accepted.
 ///
 /// # Errors
 /// If the list cannot be read.
@@ -142,8 +146,9 @@ fn has_frame(segment: &StoredSegment, link: &Link) -> io::Result<bool> {
     if ends_at(segment, end, link)? {
         return Ok(true);
     }
-    // After a torn tail or damage, the chain continues from the last intact frame. Such a segment is
-    // never compressed.
+    // After a torn tail or damage, the chain continues from the last intact frame, so the frame may
+    // lie anywhere in the file. Only plain files need this search, because a torn or damaged
+    // segment is never compressed.
     while segment.is_plain() && end >= u64::from(CHECK_BYTES) {
         let start = end.saturating_sub(CHUNK_BYTES.into());
         let chunk = segment.read(start..end)?;
@@ -151,7 +156,7 @@ fn has_frame(segment: &StoredSegment, link: &Link) -> io::Result<bool> {
         if checks.any(|check| link.starts_with(check)) {
             return Ok(true);
         }
-        // The chunks overlap, because a check value can lie in two of them.
+        // The chunks overlap, because a check value can straddle the boundary between two chunks.
         end = start.saturating_add(CHECK_BYTES.into()).saturating_sub(1);
     }
     Ok(false)

@@ -12,10 +12,11 @@ use super::content::{Unfetched, frames};
 use super::segments::segments;
 use super::{EventIds, LastCheckpoint};
 
-/// The maximum number of a segment's last records whose event IDs are collected. It far exceeds the
-/// number that are moved from the outbox at once.
+/// The maximum number of a segment's last records whose event IDs are collected, so that the outbox
+/// does not add those records again. It far exceeds the number of records that are moved from the
+/// outbox at once.
 const RECORDS_MAX: usize = 16_384;
-/// If the last segment has fewer records, the previous segment is read too.
+/// If the last segment has fewer records than this, the previous segment is read too.
 const RECORDS_MIN: usize = 1024;
 /// The most segments that are read.
 const SEGMENTS_MAX: usize = 2;
@@ -61,7 +62,8 @@ impl Ending {
         for (number, path) in segments(folder)?.into_iter().rev() {
             ending.last_number = ending.last_number.max(number);
             let segment = match Segment::read(&path) {
-                // The records of an evicted segment left the outbox long ago.
+                // The content of an evicted segment is only in the backup target. It is not needed
+                // here, because its records left the outbox long ago.
                 Err(error) if Unfetched::of(&error).is_some() => break,
                 read => read?,
             };

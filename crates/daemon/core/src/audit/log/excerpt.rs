@@ -1,6 +1,7 @@
 //! Reads only those blocks of a compressed segment that a search needs. All functions block.
 //!
-//! Nothing here reports an error. The caller then reads the whole segment, which finds the cause.
+//! Nothing here reports an error. After `None`, the caller reads the whole segment, and that read
+//! reports the cause.
 
 use strongroom_audit::log::{SegmentRecords, Sieve};
 use zstd::bulk::Decompressor;
@@ -44,7 +45,7 @@ impl<'s> Excerpt<'s> {
         Vec::from_iter(self.blocks.iter().map(|(_, is_needed)| *is_needed))
     }
 
-    /// Returns the records of the needed blocks, if those are intact.
+    /// Returns the records of the needed blocks, or `None` if one of those blocks is not intact.
     pub fn read(&self) -> Option<SegmentRecords> {
         let (mut records, mut position) = (SegmentRecords::default(), self.start);
         let mut decompressor = Decompressor::new().ok()?;

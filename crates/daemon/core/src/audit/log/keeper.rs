@@ -18,8 +18,8 @@ const SYNC_DELAY_MAX: Duration = Duration::from_millis(10);
 /// The delay from the first unsigned record to the request for a checkpoint, if no caller is
 /// waiting. It lets the signature arrive before the sync is due.
 const ASK_DELAY: Duration = Duration::from_millis(8);
-/// The least time between two checkpoints that nobody waits for. A checkpoint is larger than most
-/// records, so one for each would be most of a quiet log.
+/// The least time between two checkpoints that no caller waits for. A checkpoint is larger than
+/// most records, so a checkpoint after each record would make up most of a quiet log.
 const ASK_INTERVAL_MIN: Duration = Duration::from_millis(250);
 /// The longest that a caller's sync is delayed for a pending signature.
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(20);
@@ -114,7 +114,8 @@ impl Keeper {
         let (writer, sequence, link) = {
             let mut writer = self.shared.writer();
             let Some(covered) = writer.covered() else {
-                // A resumed chain can be signed only after its next record, which asks again.
+                // After the log is reopened, the chain cannot be signed until a record is appended.
+                // That record schedules another request.
                 writer.unsigned_since = None;
                 return;
             };
@@ -147,7 +148,8 @@ impl Keeper {
             let appended =
                 checkpoint.is_some_and(|checkpoint| writer.append_checkpoint(&checkpoint));
             if !appended && writer.has_unsigned() {
-                // Retry after a pause. That request also covers the records written until then.
+                // Retry after a pause. The retry also covers the records that are written until
+                // then.
                 writer.unsigned_since.get_or_insert(later(now, ASK_AGAIN));
             }
             appended

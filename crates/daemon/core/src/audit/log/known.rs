@@ -1,5 +1,6 @@
-//! Remembers the logged records that the outbox could deliver again: those at the end of the log
-//! when it was opened, and those moved since whose outbox entries may still exist. Its size is
+//! Remembers which records are already in the log although the outbox could deliver them again.
+//! These are the records at the end of the log when it was opened, and the records moved from the
+//! outbox since then whose outbox entries may still exist. The number of remembered records is
 //! bounded.
 
 use super::EventIds;

@@ -1,5 +1,6 @@
-//! Chooses the segment to write to at startup. On a full disk that is the last one, which still has
-//! its reserve.
+//! Chooses the segment to write to at startup. Normally that is a new segment. On a full disk it is
+//! the last existing segment, which still has the reserve: the disk space preallocated beyond its
+//! end.
 
 use std::fs::OpenOptions;
 use std::io;
@@ -13,7 +14,9 @@ use super::reserve::Reserve;
 use super::segments::{Segment, open_own, release, segments};
 use super::space::is_full;
 
-/// The closed segments that may still have a reserve, after crashes between a header and its release.
+/// How many of the newest closed segments are checked for a leftover reserve. A segment keeps its
+/// reserve if the server crashes after writing the next segment's header, but before freeing that
+/// reserve.
 const RELEASED_MAX: usize = 4;
 
 /// Returns the segment that continues `chain` after `ending`, with as much of `reserve` as the disk allows.

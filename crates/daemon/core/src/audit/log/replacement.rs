@@ -1,6 +1,10 @@
-//! Replaces a reverted log with a new one (docs/design/audit.md). The new log is prepared in a
-//! folder of its own, and one file commits it, so a crash leaves either log whole. No segment is
-//! changed or deleted. All functions block.
+//! Replaces a reverted log with a new log, its *successor* (docs/design/audit.md). A log is
+//! *reverted* if it once reached further than it does now, as after a return to a snapshot. It then
+//! has two *branches*: the lost one, and the one that this server has written since.
+//!
+//! The successor is prepared in a folder of its own. Writing one file, the list of pending
+//! replacements, commits it, so a crash leaves either the old log or the successor whole. No
+//! segment is changed or deleted. All functions block.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -21,7 +25,7 @@ use crate::failure::Failure;
 
 /// The file that lists the replacements that are not yet recorded in the store.
 const PENDING_FILE: &str = "replaced";
-/// The file in the folder of copies that lists the recorded replacements.
+/// The file in the folder of copies that lists the replacements that the store has recorded.
 const RECORDED_FILE: &str = "predecessors";
 const LIST_BYTES_MAX: u64 = 1 << 20;
 const STAGING_FOLDER: &str = "successor";
@@ -39,7 +43,8 @@ pub struct Fork {
     /// A position that the other branch reached.
     #[n(2)]
     pub reached: LogPosition,
-    /// Whether a stored position or plan may belong to another branch than the one in the copies.
+    /// Whether a trail's stored delivery position, or its planned next step, may refer to another
+    /// branch than the one that the copies of this log hold.
     #[n(3)]
     pub is_delivery_ambiguous: bool,
 }
@@ -53,13 +58,14 @@ pub struct Replaced {
     /// The first segment of its successor.
     #[n(1)]
     first: u64,
-    /// The last segment that was prepared.
+    /// The last segment of the successor at the time of the replacement.
     #[n(2)]
     last: u64,
-    /// Its own first segment with bytes after the fork.
+    /// The first segment of the replaced log that has bytes after the fork.
     #[n(3)]
     diverged: u64,
-    /// Whether its successor took over records of an earlier process, or lost some to damage.
+    /// Whether the successor took over records that an earlier process wrote, and that may have
+    /// been edited since, or lost records to damage.
     #[n(4)]
     pub is_doubtful: bool,
 }
@@ -69,9 +75,10 @@ struct Successor {
     folder: PathBuf,
     chain: Chain,
     next_number: u64,
-    /// Its first records, which an earlier process wrote. Anyone may have edited them since.
+    /// The number of its first records that an earlier process wrote. Anyone may have edited them
+    /// since.
     unverified_records: u64,
-    /// The segments that could not be read to their end.
+    /// The number of segments of the old log that could not be read to their end.
     damaged_segments: u64,
 }
 
@@ -88,7 +95,10 @@ pub fn pending(log: &Path) -> io::Result<Vec<Replaced>> {
 /// # Errors
 /// If a list is unreadable or damaged, or segments are being moved.
 pub fn history(log: &Path) -> io::Result<Vec<Replaced>> {
-    // In this order, so that a concurrent replacement or `clear_pending` hides nothing.
+    // The pending list is read first. A concurrent `clear_pending` moves entries from it to the
+    // recorded list, so the opposite order could miss them in both. Likewise, the staging folder is
+    // checked after the pending list, so that a replacement that is still moving segments is
+    // noticed.
     let mut pending = pending(log)?;
     if !pending.is_empty() && log.join(STAGING_FOLDER).try_exists()? {
         return Err(ErrorKind::ResourceBusy.into());
@@ -131,7 +141,8 @@ pub fn clear_pending(log: &Path) -> io::Result<()> {
     File::open(log)?.sync_all()
 }
 
-/// Returns the folder within `copy` for segments whose records a successor has taken over.
+/// Returns the subfolder of `copy`, the folder of a replaced log, that holds the segments whose
+/// records the successor has taken over.
 pub fn diverged_folder(copy: &Path) -> PathBuf {
     copy.join(DIVERGED_FOLDER)
 }
@@ -154,8 +165,9 @@ pub fn move_segments(from: &Path, to: &Path, numbers: impl RangeBounds<u64>) -> 
     File::open(from)?.sync_all()
 }
 
-/// Replaces the log in the folder `log`, whose frames from `opened` on only this process has written.
-/// Returns the new log's first number, last segment and chain.
+/// Replaces the log in the folder `log`. The frames from `opened` on are trusted, because only this
+/// process has written them. Returns the number of the new log's first segment, its last segment,
+/// and its chain.
 pub(super) fn run(
     env: &Env,
     log: &Path,
@@ -176,7 +188,7 @@ pub(super) fn run(
     prepared
 }
 
-/// Completes a committed replacement, and discards any other.
+/// Completes a replacement that was committed, and discards a successor that was not.
 pub(super) fn finish(log: &Path) -> io::Result<()> {
     let staging = log.join(STAGING_FOLDER);
     if !staging.try_exists()? {
@@ -206,7 +218,8 @@ fn prepare(
     opened: LogPosition,
 ) -> io::Result<(u64, Segment, Chain)> {
     let mut listed = segments(log)?;
-    // The position of syslog must precede the whole new log.
+    // The new log is numbered above every segment of both branches, because the stored position of
+    // syslog delivery must precede the whole new log.
     let used = listed.last().map_or(0, |(number, _)| *number);
     let first = used.max(fork.reached.segment).saturating_add(1);
     let mut successor = Successor {
@@ -308,7 +321,8 @@ impl Successor {
         let Some(header) = first.and_then(|frame| Header::from_bytes(&frame.payload)) else {
             return Ok(());
         };
-        // Searches skip a segment by the time in its header.
+        // The new segment keeps the time of the old header, because searches use that time to
+        // decide whether to skip a segment.
         let time = UnixMillis(header.time);
         let mut segment = self.begin_segment(time)?;
         let mut interner = Interner::new(&self.chain);

@@ -1,9 +1,11 @@
 //! The reserve: preallocated disk space that keeps the log writable while the disk is full.
 //!
 //! The space is allocated to the open segment beyond its end, and a small part to the empty file
-//! that becomes the next segment. Unlike a file that is deleted to make room, it does not become
-//! free before it is used, so no other writer can take it. It outlasts the process. On a
+//! that becomes the next segment. Unlike the space of a file that is deleted to make room, it does
+//! not become free before it is used, so no other writer can take it. It outlasts the process. On a
 //! copy-on-write file system, an allocation does not guarantee later writes.
+//!
+//! The *floor* is the last part of the reserve, which ordinary calls cannot use.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -20,8 +22,7 @@ const FORMER_FILES: [&str; 2] = ["reserve", "pruning-reserve"];
 pub(super) const NEXT_FILE: &str = "next";
 /// The reserve takes at most an eighth of a small disk.
 const DISK_SHARE: u64 = 8;
-/// The maximum size of the part of the reserve that ordinary calls cannot use. It holds the records
-/// of about 2,000 starts.
+/// The maximum size of the floor. It is enough for the records of about 2,000 starts of the server.
 const FLOOR_BYTES_MAX: u64 = 1 << 20;
 /// The free space that must remain after the whole reserve is allocated. Without it, the next
 /// records would start to consume the reserve again.
@@ -34,7 +35,8 @@ const STEP_BYTES_MIN: u64 = 1 << 16;
 pub enum ReserveState {
     /// Ordinary calls have used up their share. Only calls that revoke access succeed.
     UsedUp,
-    /// The disk cannot replace what the log has used: ordinary changes are refused.
+    /// The disk has no room to refill the part of the reserve that the log has used. Ordinary
+    /// changes are refused.
     InUse,
     /// The reserve is fully allocated.
     Whole,
@@ -47,17 +49,19 @@ pub enum Claim {
     Ordinary,
     /// Also most of the floor, for a record that the server needs in order to unseal or to seal.
     Sealing,
-    /// All of it, for a statement of pruning and for checkpoints.
+    /// All of it, for checkpoints and for a pruning statement: the record that is logged before old
+    /// segments are removed.
     Pruning,
 }
 
-/// Why the log leaves a segment. On a full disk, that returns the segment's reserve to the file
-/// system, where another program can take it.
+/// Why the log moves on to a new segment. Moving on returns the old segment's reserve to the file
+/// system, where on a full disk another program may take it, so only some reasons justify it then.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
-    /// It can wait until the disk has room.
+    /// The new segment can wait until the disk has room.
     Routine,
-    /// Pruning is to remove the segment. The next one must have room for the statement.
+    /// Pruning is about to remove the segment. The next segment must have room for the pruning
+    /// statement.
     Pruning,
     /// The segment can take no more records.
     Unusable,
@@ -76,7 +80,7 @@ impl Reserve {
     /// Sizes a reserve of at most `bytes_max` for the log in `folder`. It allocates nothing yet.
     pub(super) fn new(folder: &Path, bytes_max: u64) -> Self {
         for name in FORMER_FILES {
-            // A file that stays only wastes its space.
+            // A failure is ignored, because a leftover file only wastes its space.
             let _ = fs::remove_file(folder.join(name));
         }
         let size = |disk: StatVfs| disk.f_blocks.saturating_mul(disk.f_frsize);
@@ -103,7 +107,8 @@ impl Reserve {
         }
     }
 
-    /// Returns whether a start should continue `last`, rather than give up its reserve.
+    /// Returns whether a starting server should go on writing to `last`, because the disk is too
+    /// full to give up the reserve of `last` for a new segment.
     pub(super) fn keeps(&self, last: &Segment) -> bool {
         last.held() >= STEP_BYTES_MIN && !self.allows(Reason::Routine, last.folder())
     }
@@ -119,7 +124,8 @@ impl Reserve {
         claim: Claim,
     ) -> io::Result<()> {
         let left = match claim {
-            // Otherwise short records would succeed between failures.
+            // Once the reserve is used up, ordinary records need an extra margin. Otherwise short
+            // records would still succeed while longer ones fail.
             Claim::Ordinary if self.state == ReserveState::UsedUp => self.floor + STEP_BYTES_MIN,
             Claim::Ordinary => self.floor,
             Claim::Sealing => self.floor / 4,
@@ -128,7 +134,8 @@ impl Reserve {
         segment.hold(left.saturating_add(bytes as u64), 0)
     }
 
-    /// Notes that a record with this `claim` was appended to `segment`, and replaces what it used.
+    /// Notes that a record with this `claim` was appended to `segment`. If the reserve was whole,
+    /// it refills the space that the record used.
     pub(super) fn note_written(&mut self, segment: &mut Segment, claim: Claim) {
         match self.state {
             ReserveState::Whole if segment.held() < self.bytes => self.retake(segment, 0),
@@ -144,21 +151,24 @@ impl Reserve {
 
     /// Allocates the whole reserve if the disk has room for it, and returns whether it is whole.
     pub(super) fn fill(&self, segment: &mut Segment) -> bool {
-        // In steps, so that few writes wait for an allocation.
+        // Allocate one step more than needed, so that only few writes have to wait for an
+        // allocation.
         let step = (self.bytes / 64).max(STEP_BYTES_MIN);
         self.prepare_next(segment.folder())
             && (segment.held() >= self.bytes
                 || segment.hold(self.bytes + step, MARGIN_BYTES).is_ok())
     }
 
-    /// Allocates the whole reserve, or else the `released` bytes that another segment has just held.
+    /// Allocates the whole reserve. If the disk lacks room for that, it allocates up to `released`
+    /// bytes, which another segment has just freed.
     pub(super) fn retake(&mut self, segment: &mut Segment, released: u64) {
         if self.fill(segment) {
             return self.enter(ReserveState::Whole);
         }
         let free = free_bytes(statvfs(segment.folder())).saturating_sub(STEP_BYTES_MIN);
         let wanted = segment.held().saturating_add(released.min(free));
-        // Another program may have been faster. The state follows from what is left.
+        // This fails if another program has taken the space first. The error is ignored, because
+        // the state is derived below from the space that the segment has.
         let _ = segment.hold(wanted.min(self.bytes), 0);
         self.enter(match self.admit(segment, 1, Claim::Ordinary) {
             Ok(()) => ReserveState::InUse,
@@ -176,7 +186,8 @@ impl Reserve {
     fn prepare_next(&self, folder: &Path) -> bool {
         let allocate = |file: File| allocate(&file, 0, held_bytes(&file), self.next_bytes(), 0);
         let file = open_own(OpenOptions::new().create(true), &folder.join(NEXT_FILE));
-        // Any other failure is reported if it keeps a segment from beginning.
+        // Only a full disk matters here. Any other failure is reported later, if it keeps the next
+        // segment from beginning.
         !file.and_then(allocate).is_err_and(|error| is_full(&error))
     }
 

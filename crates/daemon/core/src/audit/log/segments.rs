@@ -18,7 +18,8 @@ use super::reserve::NEXT_FILE;
 use super::space::{self, held_bytes};
 
 const SUFFIX: &str = "log";
-/// The size at which a segment ends even on a full disk. With its last checkpoints, it fits into a backup.
+/// The size at which a segment ends even on a full disk. It is a MiB below the size limit of a file
+/// in a backup, which leaves room for the segment's last checkpoints.
 const OVERDUE_BYTES_MAX: u64 = FILE_BYTES_MAX as u64 - (1 << 20);
 
 /// A position between two bytes of a log.
@@ -89,7 +90,8 @@ impl Segment {
         time: UnixMillis,
     ) -> io::Result<Self> {
         let path = segment_path(folder, number);
-        // Opened first: a failure after the header is written would leave a successor to the segment in use.
+        // The folder is opened first. If that failed after the header was written, the current
+        // segment would stay in use although a later segment exists.
         let parent = File::open(folder)?;
         let file = match take_next(folder, &path)? {
             Some(file) => file,
@@ -104,8 +106,8 @@ impl Segment {
             let _ = std::fs::remove_file(&path);
             return Err(error);
         }
-        // The header must be durable before anything that follows it, because it records which end
-        // the segment continues.
+        // The header must be durable before anything that follows it, because it records the frame
+        // of the previous segment from which the chain continues.
         segment.sync();
         if parent.sync_all().is_err() {
             std::process::abort();
@@ -147,7 +149,7 @@ impl Segment {
         created
     }
 
-    /// Returns it as a segment of `folder`, to which its file was moved.
+    /// Returns this segment with `folder` as its folder, after its file was moved there.
     pub(super) fn moved_to(self, folder: &Path) -> Self {
         Self {
             folder: folder.to_owned(),
@@ -155,7 +157,8 @@ impl Segment {
         }
     }
 
-    /// Returns its number, which also grows when a successor cannot be begun.
+    /// Returns its number. A failed [`Self::next`] increases the number, so it can be higher than
+    /// the number in the file's name.
     pub(super) fn number(&self) -> u64 {
         self.number
     }
@@ -171,8 +174,8 @@ impl Segment {
         Ok((named.dev(), named.ino()) == (open.dev(), open.ino()))
     }
 
-    /// Frees the space of a file that has no name any more, and returns whether it did. Until then,
-    /// the open file keeps its blocks.
+    /// If the segment's file has been deleted, frees its space and returns `true`. A deleted file
+    /// would otherwise keep its blocks for as long as it is open.
     pub(super) fn release_if_removed(&self) -> bool {
         let is_removed = self.file.metadata().is_ok_and(|file| file.nlink() == 0);
         // A journalling file system reuses the blocks only after it has committed their release.
@@ -234,7 +237,7 @@ impl Segment {
         if length.is_ok_and(|length| length == self.end.offset) {
             return;
         }
-        // This frees the reserve too.
+        // Truncating also frees the space that is preallocated beyond the end.
         self.allocated = self.end.offset;
         if self.file.set_len(self.end.offset).is_err() {
             std::process::abort();
@@ -260,7 +263,8 @@ pub fn sync(file: &File) {
     }
 }
 
-/// Opens a file of the log to append to it. It refuses links, through which another folder could share the file.
+/// Opens a file of the log to append to it. It refuses symbolic and hard links, through which
+/// another folder could share the file.
 pub(super) fn open_own(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
     let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
     let options = options.append(true).mode(0o600).custom_flags(flags);
@@ -274,7 +278,7 @@ pub(super) fn open_own(options: &mut OpenOptions, path: &Path) -> io::Result<Fil
 
 /// Makes the space beyond the end of `file` available again, and returns its size.
 pub(super) fn release(file: &File) -> u64 {
-    // After a failure, the space returns when the segment is removed.
+    // A failure is ignored, because the space also becomes free when the segment is removed.
     let released = space::release(file).unwrap_or(0);
     if released > 0 {
         sync(file);
@@ -294,7 +298,7 @@ fn take_next(folder: &Path, path: &Path) -> io::Result<Option<File>> {
             Ok(Some(file))
         }
         _ => {
-            // The reserve creates another.
+            // The reserve will create a new file in its place.
             let _ = std::fs::remove_file(next);
             Ok(None)
         }

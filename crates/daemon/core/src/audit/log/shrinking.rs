@@ -1,5 +1,6 @@
-//! Makes the file of a closed segment smaller, without changing its content: by compression, and
-//! by eviction to the backup target. Both steps are atomic. All functions block.
+//! Makes the file of a closed segment smaller, without changing the segment's content: by
+//! compression, and by *eviction*, which leaves the content only in the backup target. Both steps
+//! are atomic. All functions block.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, ErrorKind, Write};
@@ -15,7 +16,8 @@ use crate::threads::sharded::locked;
 
 const DRAFT_FILE: &str = "compressed.new";
 
-/// Held during a compression, so that two tasks neither repeat one nor share a draft.
+/// Held during a compression, so that two tasks neither compress the same segment nor write to the
+/// same draft file.
 static COMPRESSING: Mutex<()> = Mutex::new(());
 
 /// Compresses the closed segment at `path`, unless it is small, torn, damaged or compressed already.
@@ -36,7 +38,7 @@ pub fn compress(log: &Path, path: &Path) -> io::Result<()> {
     };
     let mut draft = Draft::at(path.with_file_name(DRAFT_FILE), path)?;
     draft.write_all(&stored)?;
-    // A new trail finds its first segment by this time.
+    // Keep the modification time, because a new trail uses it to find the first segment to deliver.
     draft
         .file()
         .set_modified(segment.file.metadata()?.modified()?)?;
@@ -48,8 +50,9 @@ pub fn compress(log: &Path, path: &Path) -> io::Result<()> {
     draft.replace()
 }
 
-/// Frees the space of a compressed segment, of which `copy` was just read from another device. That
-/// needs no free space. Returns the bytes that it has freed.
+/// Frees the space of a compressed segment by truncating its file to the descriptor, which needs no
+/// free space. `copy` is the segment's copy, just read from another device, and must have the same
+/// content. Returns the number of freed bytes.
 ///
 /// # Errors
 /// [`ErrorKind::InvalidData`] if the copy differs, and the errors of [`compress`].
@@ -84,7 +87,8 @@ pub fn evict(log: &Path, segment: &StoredSegment, copy: Vec<u8>) -> io::Result<u
     Ok(descriptor.frame_bytes)
 }
 
-/// Returns the evicted form of a `stored` segment, if that is compressed.
+/// Returns the bytes that eviction would leave of the file `stored`, or `None` if the file is not
+/// compressed.
 pub fn evicted_form(stored: &[u8]) -> Option<&[u8]> {
     stored.get(..compressed::skippable_length(stored)?)
 }

@@ -1,5 +1,5 @@
-//! Requests checkpoint signatures from the key process. The keeper sends a request and receives the
-//! reply as a message, so writers never wait. A dropped request counts as a failed one.
+//! Requests checkpoint signatures from the key process. The keeper thread sends a request and
+//! receives the reply as a message, so writers never wait. A dropped request counts as a failure.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, mpsc};
 
@@ -13,9 +13,9 @@ use super::keeper::Message;
 pub struct ToSign {
     /// The log's id.
     pub writer: [u8; 16],
-    /// The records it covers.
+    /// The number of records that the checkpoint covers.
     pub sequence: u64,
-    /// The link of the last of them.
+    /// The chain hash of the last of those records.
     pub link: Link,
 }
 
@@ -24,9 +24,9 @@ pub struct ToSign {
 pub struct Signature {
     /// The ID of this run of the key process.
     pub boot: [u8; 16],
-    /// Its clock, in milliseconds since the epoch.
+    /// The time on the key process's clock, in milliseconds since the epoch.
     pub time: u64,
-    /// The key it signed with.
+    /// The ID of the signing key.
     pub key: CheckpointKeyId,
     /// The Ed25519 signature.
     pub signature: [u8; 64],

@@ -9,7 +9,8 @@ use rustix::io::{Errno, retry_on_intr};
 
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
-/// The most by which [`held_bytes`] errs, even if each block of a reserve is an extent of its own.
+/// The most by which [`held_bytes`] overstates the preallocated space, because it also counts the
+/// file's extent tree. The bound holds even if each preallocated block is an extent of its own.
 const EXTENT_TREE_BYTES_MAX: u64 = 256 << 10;
 
 /// Returns whether a write failed for lack of space.
@@ -20,13 +21,15 @@ pub(super) fn is_full(error: &io::Error) -> bool {
     )
 }
 
-/// Returns the free space of a disk. One that does not report it counts as unlimited, until a write fails.
+/// Returns the free space of a disk. A disk that does not report its free space counts as
+/// unlimited, so only a failed write shows that it is full.
 pub(super) fn free_bytes(disk: Result<StatVfs, Errno>) -> u64 {
     let disk = disk.ok().filter(|disk| disk.f_blocks > 0);
     disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Returns the space that `file` has beyond its end. That includes the few blocks of its extent tree.
+/// Returns the disk space that is allocated to `file` beyond its end. The result includes the few
+/// blocks of the file's extent tree.
 pub(super) fn held_bytes(file: &File) -> u64 {
     file.metadata().map_or(0, |found| {
         let allocated = found.blocks().saturating_mul(BLOCK_BYTES);
@@ -34,8 +37,9 @@ pub(super) fn held_bytes(file: &File) -> u64 {
     })
 }
 
-/// Extends the space beyond `end` from `held` to `wanted` bytes, if that leaves `margin` bytes free.
-/// Where files cannot be allocated in advance, it only requires that so much is free.
+/// Extends the space beyond `end` from `held` to `wanted` bytes, if that leaves `margin` bytes
+/// free. On a file system that cannot preallocate, it only requires that `wanted` bytes are free
+/// besides the margin.
 ///
 /// # Errors
 /// If the disk lacks the space.
@@ -50,12 +54,14 @@ pub(super) fn allocate(
     if missing == 0 {
         return Ok(());
     }
-    // An allocation that fails can keep what it got, which the store would then lack.
+    // Check the free space first. A failed allocation can keep the blocks that it did get, and the
+    // store would then lack that space.
     let free = free_bytes(fstatvfs(file)).saturating_sub(margin);
     if free < missing {
         return Err(Errno::NOSPC.into());
     }
-    // The range overlaps what is held, so that no hole is left. XFS wants free space for all of it.
+    // `held` may be overstated, so the range starts within the held space, which leaves no hole. It
+    // starts no earlier than necessary, because XFS requires free space for the whole range.
     let certain = held.saturating_sub(EXTENT_TREE_BYTES_MAX);
     let (offset, length) = (end.saturating_add(certain), wanted.saturating_sub(certain));
     match retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, offset, length)) {
@@ -74,7 +80,8 @@ pub(super) fn release(file: &File) -> io::Result<u64> {
         return Ok(0);
     }
     file.set_len(found.len())?;
-    // The content is the same, and so is what readers have derived from it.
+    // Restore the modification time: the content is the same, so any data that readers have derived
+    // from it is still valid.
     let _ = found.modified().and_then(|time| file.set_modified(time));
     Ok(held)
 }

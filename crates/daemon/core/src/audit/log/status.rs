@@ -31,7 +31,8 @@ pub struct AuditStatus {
     pub is_unwritable: bool,
     /// Whether a new segment cannot be started, for another reason than a full disk.
     pub needs_segment: bool,
-    /// Whether the log was found not to end where it was written, and has not been replaced since.
+    /// Whether the log's files were found to lack the last frames that the server wrote, and the
+    /// log has not been replaced since.
     pub has_lost_end: bool,
 }
 
@@ -40,7 +41,7 @@ pub struct AuditStatus {
 pub struct LastCheckpoint {
     /// When it was signed, in milliseconds since the epoch.
     pub time: u64,
-    /// The records it covers.
+    /// The number of records that it covers.
     pub sequence: u64,
 }
 

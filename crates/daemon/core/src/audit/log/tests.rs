@@ -1,4 +1,4 @@
-//! A log in a folder of its own, and signers that answer, are slow, or are dead.
+//! The test bench: a log in a temporary folder, and signers that answer, decline or do not reply.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -32,7 +32,8 @@ struct Bench {
     clock: Arc<StoppableClock>,
 }
 
-/// The system clock until it is stopped. Then no timeout ends, however slow the machine is.
+/// Follows the system clock until it is stopped. After that no timeout expires, however slow the
+/// machine is.
 #[derive(Default)]
 struct StoppableClock {
     stopped: OnceLock<Instant>,
@@ -148,14 +149,14 @@ async fn append(log: &AuditLog, numbers: std::ops::Range<u32>) {
     }
 }
 
-/// What a signer does when it is asked.
+/// How a signer reacts to a request.
 #[derive(Clone, Copy, PartialEq)]
 enum Habit {
     /// Answers at once.
     Answers,
-    /// Says at once that it cannot.
+    /// Reports a failure at once.
     Declines,
-    /// Keeps what it is asked.
+    /// Keeps the request unanswered until `answer_kept` is called.
     Keeps,
 }
 

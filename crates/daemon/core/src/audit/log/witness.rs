@@ -1,8 +1,10 @@
-//! Notes where the log ends, in a file outside its folder (docs/reference/formats.md). A log that
-//! is cut at a frame is a valid chain, so only such a witness reveals that its end is gone.
+//! The *witness*: a file outside the log's folder that notes where the log ends
+//! (docs/reference/formats.md). A log that is cut at a frame boundary is still a valid chain, so
+//! only the witness reveals that its end is gone.
 //!
 //! The file is overwritten in place, which needs neither a sync nor free space. It names only
-//! durable frames, so neither an outdated nor a missing one causes a false report. All functions block.
+//! durable frames, so neither an outdated nor a missing witness causes a false report of a loss.
+//! All functions block.
 
 use std::fs::OpenOptions;
 use std::io::{self, ErrorKind};
@@ -21,7 +23,8 @@ use super::replacement::{diverged_folder, history, move_segments};
 use super::segments::{LogPosition, segment_path, segments};
 use crate::audit::copies::copy_folder;
 
-/// The name of the file, in the data folder. A wildcard that selects the log must not select it too.
+/// The name of the file, in the data folder. It does not begin with `audit`, so that a wildcard
+/// that removes or copies the log does not select the witness too.
 pub const END_FILE: &str = "chain-end";
 const FORMAT: u8 = 1;
 /// With its hash, the content fits into one sector, so a crash does not tear it.
@@ -47,13 +50,13 @@ pub(super) struct Witness {
     /// The end of the durable frames.
     #[n(0)]
     pub(super) end: End,
-    /// The first end that was found missing, until the log is replaced.
+    /// The first end that was found missing. It is kept until the log is replaced.
     #[n(1)]
     pub(super) lost: Option<End>,
 }
 
-/// Returns a position that the log in the folder `log` has reached and no longer has, unless a
-/// server has since replaced that log.
+/// Returns a position that the log in the folder `log` once reached and no longer has. Returns
+/// `None` if nothing was lost, or a server has since replaced that log.
 ///
 /// # Errors
 /// If a file cannot be read.
@@ -62,7 +65,8 @@ pub fn lost_end(log: &Path) -> io::Result<Option<LogPosition>> {
         return Ok(None);
     };
     let missing = witness.end.is_missing(log)?.then_some(witness.end);
-    // Checked last, because a running server may be moving the segments.
+    // The replacement is checked last. A running server may be moving the segments to replace the
+    // log, which makes the end look missing.
     let lost = witness.lost.or(missing).filter(|end| !end.is_replaced(log));
     Ok(lost.map(|end| end.position))
 }
@@ -78,12 +82,12 @@ impl End {
         }
     }
 
-    /// Returns the chain that continues from it.
+    /// Returns the chain that continues from this end.
     pub(super) fn chain(&self) -> Chain {
         Chain::resume(self.log, self.sequence, self.link)
     }
 
-    /// Returns whether its segment in the folder `log` has this frame.
+    /// Returns whether the frame is still at its position in the folder `log`.
     pub(super) fn is_in(&self, log: &Path) -> io::Result<bool> {
         let found = StoredSegment::open(&segment_path(log, self.position.segment))
             .and_then(|file| ends_at(&file, self.position.offset, &self.link));
@@ -104,11 +108,13 @@ impl End {
         };
         for (number, path) in listed {
             let header = match StoredSegment::open(&path).and_then(|file| file.header()) {
-                // Pruning removed it just now.
+                // Pruning removed the segment after it was listed.
                 Err(error) if is_absent(&error) => continue,
                 header => header?,
             };
-            // Verification checks that a statement explains a later start.
+            // The frame counts as pruned if the first remaining segment belongs to the same log and
+            // comes after the frame's segment. `audit verify` checks separately that the log has a
+            // pruning statement, the signed record that explains such a start.
             return Ok(!header.is_some_and(|first| {
                 (first.writer, first.segment) == (self.log, number)
                     && number > self.position.segment
@@ -117,7 +123,8 @@ impl End {
         Ok(true)
     }
 
-    /// Returns whether a successor in the folder `log` has replaced its log, or is replacing it.
+    /// Returns whether the log of this end has been replaced by a new log in the folder `log`, or
+    /// is being replaced now.
     pub(super) fn is_replaced(&self, log: &Path) -> bool {
         match history(log) {
             Ok(all) => all.iter().any(|replaced| replaced.fork.log == self.log),
@@ -125,8 +132,9 @@ impl End {
         }
     }
 
-    /// Returns where the folder `log` stops being a part of the log that had this lost end. A
-    /// segment that was only shortened still is one.
+    /// Returns the position up to which the files in the folder `log` still belong to the log that
+    /// has lost this end. The remains of this end's segment belong to it if the segment was only
+    /// shortened, but not if it is damaged or has other content.
     pub(super) fn fork(&self, log: &Path) -> io::Result<LogPosition> {
         let LogPosition { segment, offset } = self.position;
         let file = match StoredSegment::open(&segment_path(log, segment)) {
@@ -145,7 +153,8 @@ impl End {
         })
     }
 
-    /// Moves the segments of other logs out of the folder `log`, so that no successor signs them.
+    /// Moves any segments of other logs out of the folder `log`, so that the log that replaces this
+    /// end's log does not take over their records and sign them.
     pub(super) fn set_foreign_aside(&self, log: &Path) -> io::Result<()> {
         let copy = copy_folder(log, &self.log);
         for (number, path) in segments(log)? {
@@ -161,7 +170,7 @@ impl End {
 }
 
 impl Witness {
-    /// Reads the witness of the folder `log`. An invalid one counts as absent.
+    /// Reads the witness of the folder `log`. An invalid witness counts as absent.
     pub(super) fn read(log: &Path) -> io::Result<Option<Self>> {
         match read_file(&path(log), FILE_BYTES_MAX) {
             Ok(bytes) => Ok(bytes.as_deref().and_then(Self::from_bytes)),
@@ -170,7 +179,7 @@ impl Witness {
         }
     }
 
-    /// Stores it beside the folder `log`, unless the file is up to date.
+    /// Stores this witness beside the folder `log`, unless the file is up to date.
     pub(super) fn write(&self, log: &Path) -> io::Result<()> {
         if Self::read(log)? == Some(*self) {
             return Ok(());

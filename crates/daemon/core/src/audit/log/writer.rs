@@ -23,7 +23,8 @@ use super::{Durability, Entry, LastCheckpoint, NotWritten, ReserveState};
 
 /// The interval between attempts to restore the reserve.
 const RETAKE_PAUSE: Duration = Duration::from_secs(1);
-/// The keeper starts a new segment when less room than this remains, so that no call waits for it.
+/// The keeper starts a new segment when less room than this remains in the open segment, so that no
+/// call has to wait for a new segment.
 const ROOM_MIN: usize = 1 << 20;
 /// A size that the record of a cryptographic operation rarely exceeds.
 const RECORD_BYTES: usize = 256;
@@ -34,18 +35,19 @@ pub(super) type Done = oneshot::Sender<Result<(), NotWritten>>;
 pub(super) struct Writer {
     segment: Segment,
     chain: Chain,
-    /// The dictionary of the segment.
+    /// The segment's dictionary, in which values that recur in its records are stored once.
     interner: Interner,
     rollover: Rollover,
     reserve: Reserve,
     cells: Arc<Cells>,
-    /// The records that the last checkpoint covers.
+    /// The number of records that the last checkpoint covers.
     signed: u64,
     /// The end of the bytes that are on the disk.
     pub(super) durable: End,
-    /// The first end that was found missing from the folder.
+    /// The first end of the log that the server wrote and later found missing from the folder.
     lost: Option<End>,
-    /// Whether readers no longer find what is appended to the segment.
+    /// Whether the segment's file was removed, renamed, shortened or replaced, so that readers
+    /// would not find data that is appended to it.
     is_displaced: bool,
     /// Whether the segment stays open only because the disk is full.
     is_overdue: bool,
@@ -146,7 +148,8 @@ impl Writer {
 
     fn add_frames(&mut self, payload: &[u8], out: &mut Vec<u8>) -> Result<(), InvalidPayload> {
         if self.segment.is_resumed() {
-            // The dictionary of the earlier process is unknown, and a segment cannot have a second one.
+            // An earlier process began this segment. Its dictionary is not in memory, and a segment
+            // cannot have a second dictionary, so the record is written without using one.
             out.extend(self.chain.append(payload)?);
             return Ok(());
         }
@@ -256,7 +259,8 @@ impl Writer {
         self.rollover.reset();
         // The end of this segment must be durable before the next one links to it.
         self.segment.sync();
-        // No later check would look at this segment.
+        // Check now that the segment is still in place, because later checks examine only the open
+        // segment.
         self.check_place();
         if self.is_displaced
             && let Err(error) = make_folder(self.segment.folder())
@@ -284,9 +288,11 @@ impl Writer {
         self.retake(released);
     }
 
-    /// Replaces the segment, and returns the size of the reserve that the former one had.
+    /// Makes `segment` the open segment. Frees the reserve of the former segment, and returns the
+    /// size of that reserve.
     fn continue_in(&mut self, mut segment: Segment) -> u64 {
-        // If the disk has room for both, the log is never without a reserve.
+        // Allocate the new reserve before freeing the old one, so that the log is never without a
+        // reserve if the disk has room for both.
         self.reserve.fill(&mut segment);
         self.interner.begin_segment();
         (self.is_displaced, self.is_overdue) = (false, false);
@@ -303,14 +309,16 @@ impl Writer {
         is_displaced
     }
 
-    /// Checks that the segment's name leads to the open file, and that this ends as it was written.
-    /// A file that cannot be examined now proves nothing.
+    /// Checks that the segment's name still leads to the open file, and that the file ends with the
+    /// last frame that was written. If the file cannot be examined now, the state stays unchanged,
+    /// because that is no proof of a loss.
     fn check_place(&mut self) {
         let end = self.end();
         let Ok(is_whole) = end.is_in(self.segment.folder()) else {
             return;
         };
-        // A complete copy in its place has lost nothing yet.
+        // If a complete copy has taken the file's place, the segment is displaced, but no record is
+        // lost yet.
         self.is_displaced = !is_whole || self.segment.is_named().is_ok_and(|is_named| !is_named);
         if !is_whole && self.lost.is_none() {
             self.set_lost(Some(end));
@@ -341,7 +349,8 @@ impl Writer {
         End::of(&self.chain, self.segment.end())
     }
 
-    /// Continues in the durable last segment of another log, which has no checkpoint yet.
+    /// Continues in `segment`, the last segment of a new log. That log is already durable, and has
+    /// no checkpoint yet.
     pub(super) fn switch_to(&mut self, segment: Segment, chain: Chain) {
         let unsigned = LastCheckpoint {
             time: 0,
@@ -420,7 +429,7 @@ impl Writer {
     }
 
     fn retake(&mut self, released: u64) {
-        // Nothing more is written to a displaced file.
+        // A displaced file needs no reserve, because nothing more is written to it.
         if !self.is_displaced {
             self.reserve.retake(&mut self.segment, released);
         }

@@ -1,5 +1,6 @@
-//! Finds the outbox records that a node has already written, in this node's log or in a copy. The
-//! search is bounded and ignores unreadable files: a miss only repeats a record.
+//! Finds the outbox records that a node has already written, in this node's log or in its copies of
+//! other logs. The search is bounded and ignores unreadable files, because a record that it misses
+//! is merely logged twice.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs;
@@ -12,9 +13,10 @@ use crate::audit::copies::COPIES_FOLDER;
 use crate::audit::log::content::{self, StoredSegment};
 use crate::audit::log::segments;
 
-/// How far from its own time a record is looked for.
+/// A segment is searched if its period comes within this distance of a record's time.
 const DISTANCE_MILLIS_MAX: i64 = 15_000;
-/// The last segments are always read, because a restart can delay a record for any time.
+/// This many of the newest segments are always read, because a restart can delay the logging of a
+/// record for any length of time.
 const LAST_SEGMENTS: usize = 2;
 /// The most segments of one log that are read.
 const SEGMENTS_MAX: usize = 64;

@@ -13,7 +13,7 @@ const RENAMED: &[(&str, &str)] = &[("CloudHsmClusterId", "clusterId")];
 /// The depth of a policy: document, statement list, statement, condition block, operator and value
 /// list.
 const POLICY_DEPTH_MAX: usize = 6;
-/// A policy with more values is recorded as its text, for which there is always room.
+/// A policy with more values than this is recorded as its text, which always fits into a record.
 const POLICY_VALUES_MAX: usize = 512;
 
 /// A naming convention for members.
@@ -21,7 +21,7 @@ const POLICY_VALUES_MAX: usize = 512;
 pub(super) enum Names {
     /// The API's name with a lower-case first letter.
     Small,
-    /// As in headers, parameters and XML.
+    /// The name as it is sent in an HTTP header, a query parameter or an XML document.
     AsSent,
 }
 
@@ -35,7 +35,7 @@ impl Names {
     }
 
     /// Returns the recorded form of a list of the shape `model`. In XML a list of one item looks
-    /// like a single element, so S3 records it as one.
+    /// like a single element, so S3 records that item without a list.
     pub(super) fn list(self, model: &Model, items: Vec<Value>) -> Value {
         if self == Self::Small {
             return Value::List(items);
@@ -113,7 +113,7 @@ mod tests {
 
     use super::policy;
 
-    /// What is recorded of a policy, as JSON.
+    /// Returns the recorded form of the policy `text`, as JSON.
     fn recorded(text: &str) -> serde_json::Value {
         serde_json::to_value(policy(text.into())).unwrap()
     }
@@ -124,7 +124,7 @@ mod tests {
         let mut told = small.clone();
         told["Statement"][0]["Condition"]["NumericLessThan"]["s3:max-keys"][1] = "1.5".into();
         assert_eq!(recorded(&small.to_string()), told);
-        // Whatever there is no room for is still told.
+        // A policy that is too large, too deep or invalid is still recorded, as its text.
         let many = json!({"Statement": vec![1; 511]}).to_string();
         let deep = json!({"a": {"a": {"a": {"a": {"a": {"a": {}}}}}}}).to_string();
         for text in [many.as_str(), &deep, "{", "[null]"] {

@@ -1,4 +1,5 @@
-//! What is there after the process ended at any point, and what goes on from it.
+//! The state of the log after the process has ended at any point, and how the log continues from
+//! it.
 
 use std::fs;
 
@@ -7,7 +8,7 @@ use strongroom_audit::{LogReader, Note};
 use super::super::segments::Segment;
 use super::{Bench, Durability, Env, append, event_id, record};
 
-/// The frame of a segment's header.
+/// The length of the frame that holds a segment's header.
 const HEADER_BYTES: usize = 85;
 
 #[tokio::test]
@@ -96,10 +97,10 @@ async fn what_the_outbox_brings_again_is_written_once() {
     };
     let log = bench.open_signed();
     log.append_once(&entries(0..5)).await.unwrap();
-    // The commit that clears the outbox failed.
+    // The records arrive again, as if the commit that clears the outbox had failed.
     log.append_once(&entries(0..7)).await.unwrap();
     drop(log);
-    // And then the process ended.
+    // They arrive once more after a restart.
     let log = bench.open_signed();
     log.append_once(&entries(3..9)).await.unwrap();
     log.forget_known((3..9).map(event_id).collect::<Vec<_>>().iter());
@@ -112,7 +113,7 @@ async fn what_the_outbox_brings_again_is_written_once() {
 async fn segments_are_bounded_and_one_chain() {
     let bench = Bench::new();
     let log = bench.open_signed();
-    // The first byte of a record, and what no version reads.
+    // The byte that marks a payload as a record, followed by bytes that no version can decode.
     let large = [vec![2], vec![0xff; 255 * 1024]].concat();
     for _ in 0..140 {
         log.append(large.clone(), Durability::Written)

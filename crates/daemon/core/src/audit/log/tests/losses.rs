@@ -1,4 +1,5 @@
-//! Segments that are removed, renamed, shortened or replaced, under an open and a closed log.
+//! Segments that are removed, renamed, shortened or replaced, both while the log is open and while
+//! it is closed.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
@@ -13,7 +14,7 @@ use crate::audit::log::segments::segment_path;
 use crate::audit::log::witness::{End, Witness};
 use crate::audit::log::{AuditLog, LogPosition, lost_end};
 
-/// A change of a segment.
+/// A function that removes or damages the segment at a path.
 type Harm = fn(&Path);
 
 const HARMS: [(&str, Harm); 9] = [
@@ -60,13 +61,14 @@ fn breaks_of(bench: &Bench) -> Vec<Break> {
     breaks(&segments(&bench.path()).unwrap()).unwrap()
 }
 
-/// Returns the segments that follow the breaks that are not accepted.
+/// Returns the number of the segment after each break that is not accepted.
 fn open_breaks(bench: &Bench) -> Vec<u64> {
     let open = unaccepted(&bench.path(), &breaks_of(bench)).unwrap();
     open.iter().map(|found| found.header.segment).collect()
 }
 
-/// Requires that the loss is reported until a replacement, which keeps a later record.
+/// Requires that the loss is reported until the log is replaced, and that the new log keeps a
+/// record that was appended after the loss.
 async fn check(bench: &Bench, log: AuditLog, what: &str) {
     assert!(log.status().has_lost_end, "{what}");
     append(&log, 5..6).await;
@@ -85,7 +87,7 @@ async fn check(bench: &Bench, log: AuditLog, what: &str) {
     log.replace(&Env::system(), fork).unwrap();
     assert!(!log.status().has_lost_end, "{what}");
     log.settle().await.unwrap();
-    // The witness still names the replaced log.
+    // The witness, the file that notes the log's end, still names the replaced log.
     drop(log);
 
     assert_eq!(lost_end(&bench.path()).unwrap(), None, "{what}");
@@ -104,7 +106,8 @@ async fn an_open_log_notices_the_loss_of_its_end() {
             let log = written(&bench).await;
             assert!(!log.leave_displaced_segment());
             harm(&bench.last_segment());
-            // Frames that follow an overwritten part end as they were written. That is damage.
+            // Append nothing to an overwritten file. It would again end with the frames that the
+            // log wrote, so the overwritten part would count as damage instead of a lost end.
             if what != "overwritten" {
                 append(&log, later).await;
             }
@@ -122,7 +125,7 @@ async fn a_start_notices_the_loss_of_the_end() {
         let end = written(&bench).await.durable_end();
         harm(&bench.last_segment());
         assert_eq!(lost_end(&bench.path()).unwrap(), Some(end), "{what}");
-        // This start ends before it notes anything.
+        // This run of the log ends without calling `note_end`.
         drop(bench.open());
         check(&bench, bench.open_signed(), what).await;
     }
@@ -177,7 +180,8 @@ async fn an_outdated_witness_and_a_torn_tail_are_no_loss() {
     assert!(breaks_of(&bench).is_empty());
     drop(log);
 
-    // A release without a witness has pruned the segment that it names.
+    // As if an earlier release, which does not update the witness, had pruned the segment that the
+    // witness names.
     for number in 1..=3 {
         fs::remove_file(segment_path(&bench.path(), number)).unwrap();
     }

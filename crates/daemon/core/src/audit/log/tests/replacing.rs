@@ -19,7 +19,8 @@ async fn continued(bench: &Bench) -> AuditLog {
     log
 }
 
-/// Requires a signed new log with the `moved` records, its own record, and a later one.
+/// Requires a signed new log that has the `moved` records, the record of the replacement, and a
+/// record that is appended afterwards.
 async fn check(bench: &Bench, log: &AuditLog, old: [u8; 16], moved: &[u32]) {
     append(log, 9..10).await;
     log.settle().await.unwrap();

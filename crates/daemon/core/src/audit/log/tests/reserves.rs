@@ -1,4 +1,5 @@
-//! The reserve is space beyond the end of the open segment. The tests of the program fill real disks.
+//! The reserve is disk space that is preallocated beyond the end of the open segment. These tests
+//! check only the allocation; the tests of the whole program fill real disks.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -11,7 +12,8 @@ fn held(path: &Path) -> u64 {
     held_bytes(&File::open(path).unwrap())
 }
 
-/// Checks that the last segment and the next one have the reserve, and no other segment has any.
+/// Checks that the last segment and the file `next` hold the reserve, and that no closed segment
+/// holds any of it.
 fn check(bench: &Bench) {
     let mut all = segments(&bench.path()).unwrap();
     let (_, open) = all.pop().unwrap();

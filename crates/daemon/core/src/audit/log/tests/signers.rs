@@ -1,4 +1,5 @@
-//! Checkpoints: at once for those who wait, four times a second otherwise, and never at the price of waiting.
+//! When checkpoints are signed: at once if a caller waits for the sync, and otherwise four times a
+//! second. A slow or dead signer delays a caller only briefly.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,7 +26,7 @@ async fn settling_waits_for_a_signature_that_comes_after_the_sync() {
     let bench = Bench::new();
     bench.signer.be(Habit::Keeps);
     let log = bench.open_signed();
-    // Returns when the sync has stopped waiting for the signature.
+    // This append returns once the sync has given up waiting for the signature.
     log.append(record(0), Durability::Synced).await.unwrap();
     bench.clock.stop();
     let mut settling = std::pin::pin!(log.settle());
