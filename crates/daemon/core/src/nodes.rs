@@ -1,6 +1,21 @@
 //! This server as one of several nodes that share a store. A node serves only while it holds a
 //! lease, and a change returns only when every other node has it or has lost its lease. See
 //! `docs/design/cluster.md`.
+//!
+//! Terms of this module and its children:
+//!
+//! - The *shared store* is etcd. A node's *copy* is its local replica of that store.
+//! - The *index* of a commit counts the commits up to it. A *term* is one node's period as the
+//!   leader. A *position* is an index with its term.
+//! - A *history* is one cluster's series of commits under one prefix in etcd. It is unrelated to
+//!   the histories of backups.
+//! - A *confirmation* is a read from etcd which shows that the copy is current.
+//! - A *lease* is the right to serve for a few seconds after a confirmation.
+//! - The *roster* is the stored list of nodes. [`MemberState`] explains their states, such as
+//!   *present* and *absent*.
+//! - The *link* is the network connection between nodes.
+//! - A node is *established* once other nodes, or an operator, have confirmed that etcd has lost no
+//!   commits.
 
 mod addresses;
 mod clocks;
@@ -73,7 +88,7 @@ pub struct NodeOptions {
     pub serves_without_store: bool,
     /// Whether it exchanges copies of audit logs with the other nodes.
     pub copies_audit_log: bool,
-    /// Identifies this run of the kernel, if that is known.
+    /// The kernel's boot ID, if it is known.
     pub boot_id: Option<Vec<u8>>,
     /// The socket of the node link.
     pub listener: std::net::TcpListener,
@@ -89,7 +104,7 @@ pub struct NodeOptions {
 pub struct NodeParts<'p> {
     pub env: Env,
     pub folder: &'p Folder,
-    /// The local store, already anchored.
+    /// The node's copy of the store, already attached to its rollback anchor.
     pub copy: Arc<dyn Engine>,
     pub keys: StoreKeys,
     pub root_key: Secret<[u8; 32]>,
@@ -109,7 +124,8 @@ pub struct Nodes {
     lease: watch::Sender<Lease>,
     /// The end of `lease` in nanoseconds, which every request reads.
     lease_end: AtomicU64,
-    /// The last confirmation, unless it failed or the copy has not reached it.
+    /// The last confirmation from etcd, or `None` if it failed or the copy has not reached its
+    /// position.
     confirmation: watch::Sender<Option<Confirmation>>,
     peers: watch::Sender<BTreeMap<NodeId, Peer>>,
     /// The highest index that a caller wants all nodes to have.
@@ -117,12 +133,13 @@ pub struct Nodes {
     /// Each [`Lead`] holds a clone, so the reference count shows whether any exist.
     leads: Arc<()>,
     changing_roster: tokio::sync::Mutex<()>,
-    /// When another node last sent this one a message.
+    /// When this node last received a message from another node.
     last_reached: Mutex<Instant>,
-    /// The addresses that other nodes have announced, which precede those in the roster.
+    /// The addresses that other nodes have announced, which take precedence over the addresses in
+    /// the roster.
     addresses: Mutex<BTreeMap<NodeId, String>>,
     has_room: AtomicBool,
-    /// Whether another node can use the backup target, and this one cannot.
+    /// Whether this node cannot use the backup target, although another node can.
     lacks_target: AtomicBool,
     has_steady_clock: AtomicBool,
     /// The settings that last differed between nodes.
@@ -140,7 +157,8 @@ pub struct Nodes {
     ownership: Mutex<Ownership>,
     instances: Mutex<Instances>,
     is_duplicate: AtomicBool,
-    /// The nodes without which an operator lets this one serve until etcd answers.
+    /// The nodes whose answers this node does not need until etcd is back, because an operator has
+    /// run `strongroom node serve-read-only`.
     excused: Mutex<Option<BTreeSet<NodeId>>>,
     /// Whether the last check found that etcd's history does not continue the copy.
     is_stranded: AtomicBool,
@@ -151,8 +169,9 @@ pub struct Nodes {
     tasks: Mutex<Option<AbortHandle>>,
 }
 
-/// Permission to make changes. A node begins no new term while one exists, so its holder cannot
-/// commit a decision that predates another leader's changes.
+/// Permission to make changes. A node begins no new term while a `Lead` exists. The holder of a
+/// `Lead` therefore cannot commit, in a later term, a decision that it made before another leader's
+/// changes.
 pub struct Lead {
     _owner: Option<Arc<()>>,
 }
@@ -161,18 +180,18 @@ pub struct Lead {
 #[derive(Clone)]
 struct View {
     position: Position,
-    /// When it reached `position`, which is no earlier than the commit.
+    /// When the copy reached `position`. That is no earlier than the time of the commit.
     reached: Instant,
     roster: Arc<Roster>,
     /// When each member was first seen in its present state.
     since: BTreeMap<NodeId, Instant>,
     /// The `hsm.seal` that the key process has.
     seal: SealVersion,
-    /// The index at which the roster's seal last changed, and when that was.
+    /// The index at which the roster last required a different `hsm.seal`, and when that was.
     seal_changed: (u64, Instant),
-    /// The same for the last reload of the copy, which may have changed any table.
+    /// The index and time of the last reload of the whole copy, which may have changed any table.
     reloaded: Option<(u64, Instant)>,
-    /// The same for each table that has changed since then, by its number.
+    /// The index and time of the last change of each table since that reload, by table number.
     tables_changed: BTreeMap<u8, (u64, Instant)>,
 }
 
@@ -247,7 +266,8 @@ impl Nodes {
             reloaded: None,
             tables_changed: BTreeMap::new(),
         };
-        // A copy without a commit of this history may still list the nodes of an earlier one.
+        // Read the roster only if the copy has a commit of this history. Otherwise it may still
+        // list the nodes of an earlier history.
         if view.position.index > 0 {
             view.set_roster(Roster::read(replica.records())?, now);
         }
@@ -291,7 +311,7 @@ impl Nodes {
     }
 
     /// Takes part in the cluster until [`Nodes::stop`]. `invalidate` sees each change of the copy
-    /// before any other node learns that this one has it.
+    /// before any other node learns that this node has the change.
     pub fn start(self: &Arc<Self>, invalidate: Observer) {
         peers::register(self);
         duplicates::register(self);
@@ -327,7 +347,8 @@ impl Nodes {
         *locked(&self.tasks) = Some(running.abort_handle());
     }
 
-    /// Ends the lease and all communication at once. Other nodes wait until the lease would end.
+    /// Ends the lease and all communication at once. Other nodes are not informed, so their changes
+    /// wait until the lease would have expired.
     pub fn stop(&self) {
         self.stop_serving();
         self.replica.resign();
@@ -363,12 +384,14 @@ impl Nodes {
         self.options.copies_audit_log
     }
 
-    /// Returns whether this node was a single server, whose audit log earlier records refer to.
+    /// Returns whether this node began the cluster, and so was not invited. If it was a single
+    /// server before, the delivery positions that were stored at that time refer to its audit log.
     pub fn is_first(&self) -> bool {
         !self.options.file.is_invited()
     }
 
-    /// Returns this node's name. Unlike its number, it outlasts a move to another prefix.
+    /// Returns this node's name. Unlike its number, the name stays the same when the cluster moves
+    /// to another prefix in etcd.
     pub fn name(&self) -> &str {
         &self.options.name
     }
@@ -383,7 +406,8 @@ impl Nodes {
         self.roster().joined().cloned().collect()
     }
 
-    /// Returns the nodes that have joined and are not serving, so that reads omit their data.
+    /// Returns the nodes that have joined but are not present. Reads that gather data from all
+    /// nodes omit the data of these nodes.
     pub fn missing_members(&self) -> Vec<NodeId> {
         let is_missing = |it: &Member| it.has_joined() && it.state != MemberState::Present;
         let missing = self.members().into_iter().filter(is_missing);
@@ -395,25 +419,29 @@ impl Nodes {
         self.view.borrow().position.index
     }
 
-    /// Returns the term of that commit. A leader's in-memory counts are valid only within one term.
+    /// Returns the term of the last commit that the copy and its caches have. A leader's in-memory
+    /// counts are valid only within one term.
     pub fn term(&self) -> u64 {
         self.view.borrow().position.term
     }
 
-    /// Returns permission to make changes, if this node is the leader, holds a lease and has etcd.
+    /// Returns permission to make changes, if this node is the leader and holds a lease that etcd
+    /// has confirmed.
     pub fn lead(&self) -> Option<Lead> {
-        // Take the reference before checking, so that an election sees every lead that may be
-        // granted.
+        // Take the reference before the check. An election counts these references, and must see
+        // every `Lead` that may be about to be returned.
         let _owner = Some(Arc::clone(&self.leads));
         (self.replica.progress().is_leading && self.is_confirmed()).then_some(Lead { _owner })
     }
 
-    /// Returns the index of each change of the copy that may have touched `table`.
+    /// Returns a receiver that gets the index of each change of the copy that may have touched
+    /// `table`.
     pub fn changes(&self, table: Table) -> watch::Receiver<u64> {
         locked(&self.tables).entry(table).or_default().subscribe()
     }
 
-    /// Returns what `strongroom move` must know about this node, unless that is not yet known.
+    /// Returns this node's membership status, which `strongroom move` needs, or `None` if it is not
+    /// yet known.
     pub fn standing(&self) -> Option<Standing> {
         use MemberState::{Removed, Retired};
         let roster = self.roster();
@@ -426,7 +454,8 @@ impl Nodes {
         }
     }
 
-    /// Returns the `hsm.seal` that all nodes must have, if this one has another.
+    /// Returns the version of `hsm.seal` that all nodes must have, if this node has a different
+    /// version.
     pub(crate) fn missing_seal(&self) -> Option<SealVersion> {
         let view = self.view.borrow();
         view.roster.seal.filter(|_| !view.has_seal())
@@ -450,7 +479,8 @@ impl Nodes {
         self.check_lease() && self.can_witness()
     }
 
-    /// Returns a wait for etcd in proportion to this node's lease.
+    /// Lengthens `wait`, a timeout that involves etcd, in proportion to this node's lease if the
+    /// lease is longer than five seconds.
     fn scaled(&self, wait: Duration) -> Duration {
         scale_to_lease(wait, self.options.lease)
     }
@@ -459,7 +489,8 @@ impl Nodes {
         let roster = applied.touches(Table::Nodes).then(|| {
             Roster::read(self.replica.records()).unwrap_or_else(|error| {
                 tracing::error!(%error, "the list of nodes cannot be read");
-                // This node gets no lease, but its changes still wait for the others.
+                // Keep the last readable roster, without this node. This node then gets no lease,
+                // but its changes still wait for the other nodes.
                 let mut roster = Roster::clone(&self.roster());
                 roster.members.retain(|member| member.id != self.id());
                 roster
@@ -470,7 +501,8 @@ impl Nodes {
             !own.is_some_and(|own| matches!(own.state, MemberState::Present | MemberState::Absent))
         });
         self.view.send_modify(|view| {
-            // Under the lock, so that no node is told the previous position after this moment.
+            // The time is read under the view's lock, so that no other node can be sent the
+            // previous position after `now`.
             let now = self.now();
             view.advance(applied, now);
             if let Some(roster) = roster {

@@ -1,6 +1,7 @@
-//! Finds nodes whose address has changed. Only a leader can update the roster, and there is none
-//! until nodes have found each other. So a node announces its address in its comparisons and in
-//! etcd. The pinned keys still decide who is a node.
+//! Finds nodes whose address has changed. Only a leader can update the roster, the stored list of
+//! nodes, and there is no leader until the nodes have found each other. So a node also announces
+//! its address in etcd, and in the [`Compare`](super::peers::Compare) messages that it sends to the
+//! others. An address proves nothing: the keys that the roster pins still decide who is a node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +66,8 @@ impl Nodes {
     async fn look_up_addresses(&self) -> Result<(), SharedError> {
         let roster = self.roster();
         for member in roster.joined().filter(|member| member.id != self.id()) {
-            // An address that a node announces directly is newer than the one in etcd.
+            // Skip a node whose messages arrive, because the address that it announces in them is
+            // newer than the address in etcd.
             if self.peer(member.id).directions.is_in_contact(self.now()) {
                 continue;
             }
@@ -77,7 +79,8 @@ impl Nodes {
         Ok(())
     }
 
-    /// Addresses are sealed, so that etcd cannot make a node connect to a host of its choice.
+    /// Decrypts an address from etcd. Addresses are encrypted and authenticated, so that etcd
+    /// cannot make a node connect to a host of etcd's choice.
     fn open_address(&self, id: NodeId, sealed: &[u8]) -> Option<String> {
         let records = self.replica.records();
         String::from_utf8(records.open_value(&self.address_purpose(id), sealed)?).ok()

@@ -8,7 +8,8 @@ use strongroom_base::{Instant, UnixMillis};
 
 use super::Nodes;
 
-/// Two clocks agree within the tolerance of request signatures.
+/// Two clocks agree if they differ by at most this much, which is the tolerance of request
+/// signatures.
 const DIFFERENCE_MAX: Duration = Duration::from_secs(5 * 60);
 /// How long a reading of another node's clock stays valid.
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
@@ -27,12 +28,14 @@ impl Nodes {
         is_outvoted(self.env.clock.now(), others.iter().map(|(_, time)| *time))
     }
 
-    /// Notes whether this node's clock agrees with domain time, which decides between two nodes.
+    /// Notes whether this node's clock agrees with domain time. If two nodes' clocks disagree and
+    /// there is no majority, this decides which node should not lead.
     pub fn set_has_steady_clock(&self, is_steady: bool) {
         self.has_steady_clock.store(is_steady, Ordering::Relaxed);
     }
 
-    /// Returns whether no other clock supports this node's, and neither does domain time.
+    /// Returns whether this node's clock disagrees with domain time and with every clock that other
+    /// nodes have reported. Returns `false` if no other node has reported its clock.
     pub(super) fn is_clock_doubtful(&self) -> bool {
         let (others, own) = (self.other_clocks(), self.env.clock.now());
         !self.has_steady_clock.load(Ordering::Relaxed)

@@ -1,5 +1,6 @@
-//! A node that delivers its audit log before its removal refuses calls, because no trail would
-//! receive their events. It keeps its lease, which the delivery needs.
+//! Refuses calls while a node delivers the rest of its audit log before its removal, because no
+//! trail would receive the events of further calls. The node keeps its lease, which the delivery
+//! needs.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

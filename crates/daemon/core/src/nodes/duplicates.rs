@@ -1,7 +1,10 @@
 //! Detects two processes that run as the same node, without relying on etcd. Each node accepts one
-//! process of every other node, and accepts another only after the first has been silent for a
-//! lease. A process that learns of an earlier one stays a duplicate until it restarts, so that it
-//! never displaces the original.
+//! process of every other node, and accepts a different process only after the first has been
+//! silent for the length of a lease. A process that learns of an earlier process becomes a
+//! *duplicate*, which does not serve. It stays a duplicate until it restarts, so that it never
+//! displaces the original.
+//!
+//! The *owner* is the process that etcd lets act as the node; see [`super::ownership`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +44,8 @@ pub(super) struct Instances {
     accepted: BTreeMap<NodeId, (Instance, Instant)>,
     /// When a second process of a node was last noticed.
     duplicated: BTreeMap<NodeId, Instant>,
-    /// Whether this process has looked for another at the node's recorded address.
+    /// Whether this process has probed the node's address in the roster for another process of this
+    /// node.
     has_sought_original: bool,
 }
 
@@ -75,19 +79,24 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
     let (started, instance) = (nodes.now(), nodes.link.instance);
     let recorded = nodes.roster().member(nodes.id()).cloned();
     loop {
-        // A claim can succeed after this process has yielded, and must not stop the other one too.
+        // A claim of ownership in etcd can still succeed after this process has become a duplicate.
+        // It must not then probe as the owner, because that would make the other process a
+        // duplicate too.
         let is_owner = nodes.is_owner() && !nodes.is_duplicate();
         let probe = Probe { instance, is_owner };
         let roster = nodes.roster();
         let own = roster.member(nodes.id()).filter(|own| own.has_joined());
-        // No other node would tell a lone node without etcd that it was replaced.
+        // If the cluster has only this node and its address has changed, the owner probes the
+        // former address. A process that still runs there without etcd has no other node from which
+        // to learn that it was replaced.
         let former = recorded
             .as_ref()
             .filter(|own| own.address != nodes.options.address && roster.joined().count() == 1);
         if let Some(own) = if is_owner { former } else { own }
             && nodes.ask_member(own, &probe, COMPARE_TIMEOUT).await == Ok(true)
         {
-            // It may have become the owner while it waited. Its next probe then stops the other process.
+            // This process may have become the owner while it waited for the reply. It then stays,
+            // and its next probe makes the other process a duplicate.
             match is_owner || (former.is_some() && nodes.is_owner()) {
                 true => nodes.note_duplicate(nodes.id()),
                 false => nodes.become_duplicate(),
@@ -130,7 +139,8 @@ impl Nodes {
         locked(&self.instances).has_sought_original
     }
 
-    /// Notes a sign of life, and returns whether its process counts as the node `id`.
+    /// Notes that the process `instance` was heard from, and returns whether that process counts as
+    /// the node `id`.
     pub(super) fn accept_instance(&self, id: NodeId, instance: Instance) -> bool {
         let (roster, now) = (self.roster(), self.now());
         let Some(member) = roster.member(id).filter(|member| is_peer(member)) else {

@@ -1,5 +1,7 @@
-//! Decides when this node tries to become the leader. Clocks only time the attempt: the shared
-//! store's order decides who leads.
+//! Decides when this node tries to become the leader. Clocks only time the attempt: the order of
+//! the commits in etcd decides who leads.
+//!
+//! The leader shows that it is alive by regularly changing a value in etcd, its *pulse*.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,9 +20,11 @@ const PULSE_SILENCE_MAX: Duration = Duration::from_secs(2);
 const PULSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a leader that stepped down leaves the election to the others.
 const ABSTENTION: Duration = Duration::from_secs(3);
-/// How long an impaired leader stays if no other node has done better.
+/// How long an impaired leader stays in office, counted from when it last stepped down, if no other
+/// node has taken over in its place. See [`Nodes::impairment`].
 const IMPAIRED_TERM: Duration = Duration::from_secs(30);
-/// How long a clock may be outvoted, as while an operator corrects one node after another.
+/// How long this node goes on although most other nodes disagree with its clock. That can happen
+/// briefly while an operator corrects one node after another.
 const WRONG_CLOCK_GRACE: Duration = Duration::from_secs(2);
 
 const NO_LEADER: &str = "no node has taken the lead; see `strongroom status --all`";
@@ -56,10 +60,10 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         {
             tracing::warn!(reason, "this node is stepping down as leader");
             (stepped_down, last_offer) = (Some(now), Some(now));
-            // Otherwise they notice the missing pulse.
+            // If the handover fails, the other nodes notice the missing pulse instead.
             let _told = timeout(pulse_timeout, nodes.replica.hand_over()).await;
         } else if is_leading {
-            // A missed pulse only risks a takeover.
+            // A failure is ignored, because a missed pulse only risks that another node takes over.
             let _sent = timeout(pulse_timeout, nodes.replica.pulse()).await;
             if nodes.replica.is_altered() {
                 let repaired = timeout(pulse_timeout, nodes.replica.repair()).await;
@@ -75,7 +79,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
             && (impairment != Some(NO_TARGET)
                 || !is_recent(vacancy.or(Some(now)), nodes.scaled(ABSTENTION)))
         {
-            // Its peers may be down, so it must not immediately step down in their favour.
+            // This node may be unreached only because the other nodes are down. Start
+            // `IMPAIRED_TERM` now, so that it does not immediately step down in their favour.
             if impairment == Some(UNREACHED) {
                 last_offer = Some(now);
             }
@@ -122,7 +127,8 @@ impl Nodes {
         if self.lacks_target.load(Ordering::Relaxed) {
             return Some(NO_TARGET);
         }
-        // Each new term uses some of the room that full disks keep for revocations.
+        // Step down for a full disk only if another node has room. The commit that begins each new
+        // term uses some of the space that full disks keep for revocations.
         let is_room_elsewhere = others.iter().any(|id| !self.peer(*id).is_full);
         (is_room_elsewhere && !self.has_room.load(Ordering::Relaxed)).then_some("its disk is full")
     }
@@ -133,7 +139,7 @@ impl Nodes {
         own.is_some_and(|own| own.has_joined() && own.key == self.keys.own.public)
             && self.is_established.load(Ordering::SeqCst)
             && self.is_owner() && self.may_act()
-            // Work of an earlier term must end first.
+            // No `Lead` may be left from an earlier term of this node.
             && Arc::strong_count(&self.leads) == 1
     }
 }

@@ -1,8 +1,9 @@
 //! Renews this node's lease while etcd does not answer, or has lost its data.
 //!
-//! If this node lacks a change, another node acknowledges it only after having had it in its own
-//! copy for a full lease period. Therefore, if no node is ahead of this one at some instant, this
-//! node can safely serve for one lease period from that instant.
+//! If this node lacks a change, another node acknowledges that change to its client only after
+//! having had it in its own copy of the store for a full lease period. Therefore, if no node is
+//! ahead of this node at some instant, this node can safely serve for one lease period from that
+//! instant.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -49,8 +50,8 @@ impl Nodes {
         members.map(|it| (it.id, it.name.clone())).collect()
     }
 
-    /// Lets this node serve without the nodes `missing` until etcd answers. They may make changes
-    /// that this node never sees.
+    /// Lets this node serve without hearing from the nodes `missing`, until etcd answers. Those
+    /// nodes may make changes that this node never sees.
     pub fn serve_read_only(&self, missing: BTreeSet<NodeId>) {
         *locked(&self.excused) = Some(missing);
     }
@@ -73,9 +74,11 @@ impl Nodes {
         }
     }
 
-    /// Renews the lease from the oldest answer of the other nodes, or returns what prevents that.
+    /// Renews the lease, counting from the oldest of the other nodes' last answers. The error says
+    /// what prevents that.
     fn renew_from_peers(&self) -> Result<(), String> {
-        // Held until the renewal, so that none follows the end of an operator's override.
+        // The lock is held until the lease is renewed, so that no renewal can follow the end of an
+        // operator's override.
         let excused = locked(&self.excused);
         if !self.options.serves_without_store && excused.is_none() {
             return Err(format!(
@@ -113,7 +116,8 @@ impl Nodes {
                 silent.push(member.name.as_str());
             }
         }
-        // Changes wait only for present nodes.
+        // Changes wait only for nodes that the roster marks as present, so in any other state this
+        // node could miss an acknowledged change.
         if own.state != MemberState::Present && excused.is_none() {
             return Err(format!(
                 "this node was stopped or absent when etcd failed; repair etcd, or {OVERRIDE}"

@@ -1,5 +1,6 @@
-//! The files that make a data folder a node, and the invitation that creates one. Private link
-//! keys appear in them only sealed under the store's key.
+//! The files that make a data folder a node, and the invitation that creates a new node. A *link
+//! key* authenticates a node to the other nodes. Private link keys appear in these files only
+//! *sealed*: encrypted under the store's key.
 
 use std::io;
 use std::path::Path;
@@ -21,7 +22,7 @@ const KEY_FILE: &str = "node.key";
 const STANDING_FILE: &str = "node.standing";
 /// Holds the longest lease that another node may have, in milliseconds.
 const LEASE_FILE: &str = "node.lease";
-/// The number of the node that begins a history.
+/// The number of the node that creates a cluster.
 pub const FIRST_NODE: NodeId = 1;
 
 const FORMAT: u32 = 1;
@@ -35,7 +36,7 @@ pub struct NodeFile {
     format: u32,
     /// The address of the shared store, as operators write it.
     pub store: String,
-    /// The history that the shared store holds.
+    /// The ID of the cluster's series of commits, which the shared store must hold.
     #[serde(with = "hexadecimal")]
     pub history: HistoryId,
     /// The node's number.
@@ -45,7 +46,7 @@ pub struct NodeFile {
     invitation_key: Vec<u8>,
 }
 
-/// What a new node needs. It is as sensitive as `hsm.seal`.
+/// The data that a new node needs to join. It is as sensitive as `hsm.seal`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Invitation {
@@ -56,19 +57,22 @@ pub struct Invitation {
     pub seal: Vec<u8>,
     /// When it expires, in milliseconds since the epoch.
     pub expires: i64,
-    /// The unseal secret under a key of another KMS, if the inviting node has it.
+    /// The unseal secret, encrypted under a key of another KMS, if the inviting node has it in that
+    /// form.
     #[serde(default, skip_serializing_if = "Vec::is_empty", with = "hexadecimal")]
     pub encrypted_secret: Vec<u8>,
 }
 
-/// The node's last known membership status, saved while unsealed for commands that have no key.
+/// The node's last known membership status. The unsealed server saves it in a file, for commands
+/// that have no key to read the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// It is an ordinary member.
     Member,
     /// It was invited and has never served, so the other nodes may not know of it.
     Joining,
-    /// The history in etcd does not continue this node's copy of the store.
+    /// The commits in etcd do not continue this node's copy of the store, as after etcd was
+    /// restored from a snapshot.
     Stranded,
     /// It was removed from the cluster.
     Removed,
@@ -131,7 +135,7 @@ impl NodeFile {
         Ok(Some(file))
     }
 
-    /// Makes `folder` this node.
+    /// Writes the files that make the data folder `folder` this node.
     pub fn write(&self, folder: &Path) -> io::Result<()> {
         remove_file(folder, KEY_FILE)?;
         replace_file(folder, NODE_FILE, &serde_json::to_vec_pretty(self)?)?;
@@ -141,7 +145,7 @@ impl NodeFile {
         }
     }
 
-    /// Makes `folder` a single server.
+    /// Removes the node's files, so that the data folder `folder` is a single server again.
     pub fn remove(folder: &Path) -> io::Result<()> {
         remove_file(folder, NODE_FILE)?;
         remove_file(folder, KEY_FILE)?;
@@ -174,7 +178,8 @@ impl Invitation {
     }
 }
 
-/// Returns how long other nodes may serve after the data folder `folder` has left their cluster.
+/// Returns the longest lease of the other nodes, as saved in the data folder `folder`. They may go
+/// on serving for that long after this folder has left their cluster.
 pub fn read_other_lease(folder: &Path) -> io::Result<Duration> {
     let Some(bytes) = read_file(&folder.join(LEASE_FILE), FILE_BYTES_MAX)? else {
         return Ok(Duration::ZERO);
@@ -188,7 +193,7 @@ pub fn read_other_lease(folder: &Path) -> io::Result<Duration> {
     Ok(Duration::from_millis(millis.into()))
 }
 
-/// Records what [`read_other_lease`] returns.
+/// Saves `lease` for [`read_other_lease`].
 pub fn write_other_lease(folder: &Path, lease: Duration) -> io::Result<()> {
     if lease.is_zero() {
         return remove_file(folder, LEASE_FILE);
@@ -197,7 +202,7 @@ pub fn write_other_lease(folder: &Path, lease: Duration) -> io::Result<()> {
     replace_file(folder, LEASE_FILE, text.as_bytes())
 }
 
-/// Returns the node's link keys, and creates its own on first use.
+/// Returns the node's link keys. The node's own key is created on first use.
 pub(super) fn link_keys(
     env: &Env,
     folder: &Folder,

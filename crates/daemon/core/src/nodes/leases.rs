@@ -1,5 +1,7 @@
-//! Renews this node's lease. It runs from the moment a confirmation was sent, and only once the
-//! copy has every commit that etcd or any other node had reported by then.
+//! Renews this node's lease: its right to serve. A renewal needs a *confirmation*, a read of the
+//! last commit from etcd. The lease counts from the moment when that read was sent. It is granted
+//! only once this node's copy of the store has every commit that etcd or any other node had
+//! reported by then.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,13 +19,16 @@ use super::status::Problem;
 use super::{Member, MemberState, Nodes};
 
 const CONFIRM_INTERVAL: Duration = Duration::from_millis(500);
-/// The interval while this node has no lease.
+/// The interval between confirmations while this node has no lease.
 const WAITING_INTERVAL: Duration = Duration::from_millis(100);
-/// Leaves time to try each of three members of etcd within one lease.
+/// The time limit of one confirmation. It leaves time to try each of three members of etcd within
+/// one lease.
 pub(super) const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How long a confirmation waits for the copy to reach it.
+/// How long to wait for the copy to apply the commit that a confirmation reported.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long altered records are announced. The leader restores them before any scrape.
+/// How long the node reports that records in etcd were altered. The report must outlast the
+/// alteration, because the leader restores the records before any monitoring would scrape the
+/// metrics.
 const ALTERED_NOTICE: Duration = Duration::from_secs(60 * 60);
 
 const ALTERED: &str = "records in etcd were changed by something other than a node; find out who \
@@ -116,8 +121,8 @@ impl Nodes {
                 self.set_store_silent(true);
                 return Err(fault.into());
             }
-            // Such an etcd cannot reveal changes that the copy lacks, so it is treated as
-            // unreachable.
+            // An etcd that is empty, foreign or rolled back cannot reveal changes that the copy
+            // lacks, so it is treated as unreachable.
             Ok(Err(fault @ (Fault::Empty | Fault::Foreign | Fault::RolledBack { .. })))
                 if self.index() > 0 =>
             {
@@ -160,14 +165,14 @@ impl Nodes {
         Ok(confirmation)
     }
 
-    /// Returns what is known of each other member.
+    /// Returns each other member, with its last known state.
     fn known_peers(&self) -> Vec<(Member, Peer)> {
         let roster = self.roster();
         let others = roster.joined().filter(|member| member.id != self.id());
         others.map(|it| (it.clone(), self.peer(it.id))).collect()
     }
 
-    /// Notes whether `fault` proves that etcd has lost commits of the copy.
+    /// Marks this node as stranded if `fault` proves that etcd has lost commits that the copy has.
     fn note_fault(&self, fault: Fault) -> Problem {
         if matches!(fault, Fault::Diverged | Fault::RolledBack { .. }) {
             self.is_stranded.store(true, Ordering::Relaxed);
@@ -186,7 +191,8 @@ impl Nodes {
         }
     }
 
-    /// Returns whether this node may begin a lease or a term, whatever etcd and the roster say.
+    /// Returns whether nothing in this node's own condition forbids it to begin a lease or to
+    /// become the leader. The caller must also check etcd and the roster.
     pub(super) fn may_act(&self) -> bool {
         !self.is_leaving.load(Ordering::SeqCst) && !self.is_clock_wrong() && !self.is_duplicate()
     }
@@ -207,7 +213,8 @@ impl Nodes {
             let Some(own) = own.filter(|_| self.may_act()) else {
                 return false;
             };
-            // Other nodes wait only for the lease duration that the roster records.
+            // Use the shorter of the configured and the roster's lease duration, because other
+            // nodes wait only for the duration that the roster records.
             let until = Instant(since.0 + own.lease().min(self.options.lease));
             if until <= lease.until {
                 return false;

@@ -1,5 +1,5 @@
-//! The node link: HTTP/2 over mutually authenticated TLS. A message is a POST to `/KIND`. The
-//! sender always learns whether a message that got no reply can have been delivered.
+//! The node link: HTTP/2 over mutually authenticated TLS. A message is a POST to `/KIND`. If a
+//! message gets no reply, the sender always learns whether it may have been delivered.
 
 mod tls;
 
@@ -49,15 +49,16 @@ pub enum LinkError {
 /// The keys with which a node connects.
 pub(super) struct LinkKeys {
     pub(super) own: LinkKey,
-    /// Used until the roster has `own`.
+    /// The key from the node's invitation. It is used until the roster, the stored list of nodes,
+    /// has `own`.
     pub(super) invitation: Option<LinkKey>,
 }
 
 /// The connections to other nodes.
 pub(super) struct Link {
-    /// This process.
+    /// The ID of this process, which distinguishes it from a clone of the same node.
     pub(super) instance: Instance,
-    /// Runs the connections, so that none depends on a worker thread.
+    /// The runtime that runs the connections, so that no connection depends on a worker thread.
     runtime: Handle,
     connections: Mutex<HashMap<NodeId, Arc<Connection>>>,
 }

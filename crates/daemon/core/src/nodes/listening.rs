@@ -1,5 +1,5 @@
-//! Serves messages from other nodes. Each message is authorized against the current roster, so a
-//! removal also applies to connections that are already open.
+//! Serves messages from other nodes. Each message is authorized against the current roster, the
+//! stored list of nodes, so a removal also applies to connections that are already open.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -28,8 +28,8 @@ use super::peers::Compare;
 use super::{MemberState, Message, NodeId, Nodes};
 use crate::threads::sharded::locked;
 
-/// The most handshakes at a time. One more cancels the oldest, so that idle connections of
-/// strangers cannot keep nodes out.
+/// The most handshakes at a time. A further handshake cancels the oldest, so that idle connections
+/// of strangers cannot keep nodes out.
 const HANDSHAKES_MAX: usize = 128;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most authenticated connections. Each node needs one.
@@ -99,7 +99,7 @@ async fn converse(nodes: Arc<Nodes>, stream: TlsStream<TcpStream>) {
             Ok::<_, Infallible>(response)
         }
     });
-    // The peer notices a failed connection, and opens another.
+    // An error is ignored, because the peer notices a failed connection and opens a new one.
     let _served = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
@@ -120,7 +120,8 @@ fn authorize(nodes: &Nodes, key: &[u8], kind: &str) -> Option<NodeId> {
     let is_allowed = match member.state {
         MemberState::Present | MemberState::Absent | MemberState::Left => true,
         MemberState::Invited => kind == Enroll::KIND,
-        // The reply tells a removed node that etcd is hiding commits from it.
+        // A removed node may still compare positions. If etcd hides commits from it, such as its
+        // removal, the reply shows it that it is behind.
         MemberState::Removed | MemberState::Retired => kind == Compare::KIND,
     };
     is_allowed.then_some(member.id)

@@ -1,4 +1,6 @@
-//! How nodes enter and leave the roster. Only the leader changes it, one change at a time.
+//! How nodes enter and leave the [`Roster`], the stored list of nodes. Only the leader changes the
+//! roster, one change at a time. [`MemberState`] explains the states of a node, such as *present*
+//! and *absent*.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,7 +28,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 /// How long a graceful shutdown tries to notify the other nodes.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The name prefix of an invitation that was obtained with a join credential.
+/// The name prefix of an invitation that was obtained with a join credential, the shared secret
+/// with which a new node can request its own invitation.
 const JOINING: &str = "joining:";
 /// The most revoked join credentials that are remembered.
 const REVOKED_MAX: usize = 1000;
@@ -61,7 +64,7 @@ impl Message for Enroll {
     type Reply = Option<Result<u64, String>>;
 }
 
-/// Tells the leader that the sender has ended its lease.
+/// Informs the leader that the sender has ended its lease.
 #[derive(Encode, Decode)]
 struct Leave {
     /// The sender's [`Member::state_changes`], so that a delayed message has no effect after the
@@ -100,8 +103,9 @@ impl std::fmt::Display for Unchanged {
 }
 
 impl Leave {
-    /// A present node could restart and serve without etcd before the change is committed, so it
-    /// only becomes absent, and asks again.
+    /// Moves `member` one step towards having left. A present node only becomes absent, because it
+    /// could restart and serve without etcd before this change is committed, and changes must still
+    /// wait for that lease. Once the node sees that it is absent, it sends a second `Leave`.
     fn apply_to(&self, member: &mut Member) {
         match member.state {
             _ if member.state_changes != self.state_changes => {}
@@ -137,9 +141,10 @@ impl Joiner<'_> {
 }
 
 impl Enroll {
-    /// Returns `member` as it is after enrolling.
+    /// Returns `member` with the settings of this enrollment, marked as present.
     fn applied_to(&self, member: &Member) -> Member {
-        // The node may restart with its former lease before its copy has this change.
+        // Never shorten the recorded lease of a node that may hold one. The node may restart with
+        // its former lease duration before its copy of the store has this change.
         let lease_millis = match member.may_hold_lease() {
             true => self.lease_millis.max(member.lease_millis),
             false => self.lease_millis,
@@ -210,7 +215,7 @@ pub(super) async fn mark_absent(nodes: Arc<Nodes>) {
         if !nodes.replica.progress().is_leading {
             continue;
         }
-        // After a failure, the next leader or the next round does it.
+        // A failure is ignored, because the next round or the next leader marks the nodes.
         let _marked = (nodes.change_roster(|roster| {
             for member in roster.members.iter_mut().filter(|it| it.id != nodes.id()) {
                 member.set_state(nodes.next_state(member));
@@ -222,14 +227,15 @@ pub(super) async fn mark_absent(nodes: Arc<Nodes>) {
 }
 
 impl Nodes {
-    /// Begins the history, with this node as its only member.
+    /// Makes the cluster's first commit in etcd, with this node as the only member.
     pub(super) async fn found(&self) -> Result<(), Fault> {
         let invited = invited(self.id(), Vec::new(), None);
         let roster = Roster {
             members: vec![self.enrollment().applied_to(&invited)],
             last_id: self.id(),
             seal: Some(self.view.borrow().seal),
-            // Revocations outlast a move to another prefix.
+            // Revoked join credentials stay revoked when the cluster moves to another prefix in
+            // etcd.
             revoked: Roster::read(self.replica.records()).map_or(None, |it| it.revoked),
         };
         let mut first = roster.replacement(self.replica.records())?;
@@ -272,7 +278,7 @@ impl Nodes {
         Ok((file, expires))
     }
 
-    /// Removes the node or invitation called `name`, and returns when it no longer serves.
+    /// Removes the node or invitation called `name`, and returns once that node no longer serves.
     /// `audit` is committed with the removal.
     pub async fn remove(&self, name: &str, asking: NodeId, audit: Commit) -> Result<(), Unchanged> {
         let removed = self.change_roster_with(audit, |roster| {
@@ -296,7 +302,8 @@ impl Nodes {
             Ok(invitation)
         });
         if let Some(id) = removed.await? {
-            // This only lets `strongroom join` fail early.
+            // A failure is ignored: the roster already refuses the invitation, and closing it in
+            // etcd only lets `strongroom join` fail earlier.
             let _closed = transfer::use_invitation(&*self.options.shared, id).await;
         }
         if !self
@@ -304,15 +311,16 @@ impl Nodes {
             .member(self.id())
             .is_some_and(Member::has_joined)
         {
-            // The others take over after a pause if this fails.
+            // This leader has removed itself. If the handover fails, another node takes over after
+            // a pause.
             let _told = self.replica.hand_over().await;
         }
         self.settle().await;
         Ok(())
     }
 
-    /// Refuses the join credential `id` from now on, and withdraws the unused invitations that
-    /// credentials have obtained. `audit` is committed with the change.
+    /// Refuses the join credential `id` from now on, and withdraws all unused invitations that were
+    /// obtained with any join credential. `audit` is committed with the change.
     pub async fn revoke_credential(&self, id: &str, audit: Commit) -> Result<(), Unchanged> {
         let revoked = self.change_roster_with(audit, |roster| {
             let revoked = roster.revoked.get_or_insert_default();
@@ -333,7 +341,7 @@ impl Nodes {
         open.map(|member| member.name.clone())
     }
 
-    /// Makes `seal` the one that every node must have.
+    /// Makes `seal` the version of `hsm.seal` that every node must have.
     pub(crate) async fn require_seal(&self, seal: SealVersion) -> Result<(), Unchanged> {
         self.change_roster(|roster| {
             roster.seal = Some(seal);
@@ -342,14 +350,16 @@ impl Nodes {
         .await
     }
 
-    /// Ends the lease and tells the other nodes, so that they need not wait for it. Then stops.
+    /// Ends the lease and informs the other nodes, so that they need not wait for it to expire.
+    /// Then stops this node.
     pub async fn leave(&self) {
         self.stop_serving();
         let telling = async {
             while let Some(leave) = self.farewell()
                 && let Ok(index) = self.ask_leader(&leave).await
             {
-                // `strongroom move` needs a copy that has the last commit.
+                // Wait for the commit of this change, because `strongroom move` needs a copy of the
+                // store that has the last commit.
                 if !self.catch_up(index).await {
                     break;
                 }
@@ -358,7 +368,7 @@ impl Nodes {
             self.release_ownership().await;
             told
         };
-        // Otherwise the others notice the silence.
+        // If this fails, the other nodes notice this node's silence instead.
         let _told = timeout(self.scaled(LEAVE_TIMEOUT), telling).await;
         self.stop();
     }
@@ -367,7 +377,8 @@ impl Nodes {
         let roster = self.roster();
         let own = roster.member(self.id())?;
         let state_changes = own.state_changes;
-        // Only the owner knows that the lease has ended.
+        // Only the process that owned this node in etcd can know that the node's lease has ended.
+        // Any other process is a clone, whose original may still serve.
         (own.has_joined() && own.may_hold_lease() && self.was_owner())
             .then_some(Leave { state_changes })
     }
@@ -418,7 +429,8 @@ impl Nodes {
     async fn admit(&self, id: NodeId, enroll: &Enroll) -> Result<(), Unchanged> {
         let enrolled = self.check_enrollment(&self.roster(), id, enroll);
         let enrolled = enrolled.map_err(Unchanged::Refused)?;
-        // Every change would wait for a node that the leader cannot reach.
+        // Admit only a node that the leader can reach. Otherwise every change would wait for that
+        // node's lease to expire.
         if id != self.id() {
             let compare = self.comparison();
             let reached = self.ask_member(&enrolled, &compare, COMPARE_TIMEOUT).await;
@@ -437,7 +449,8 @@ impl Nodes {
                     member.set_state(MemberState::Retired);
                 }
             }
-            // A node that has returned must not be replaced when it next stops.
+            // Withdraw any invitation to replace this node. The node has returned, and must not be
+            // replaced when it next stops.
             let replacement = format!("{JOINING}{}", enroll.name);
             roster.members.retain(|member| member.name != replacement);
             Ok(())
@@ -445,7 +458,7 @@ impl Nodes {
         .await
     }
 
-    /// Returns the member `id` as it is after `enroll`, if that is allowed.
+    /// Returns the member `id` with `enroll` applied, if that enrollment is allowed.
     fn check_enrollment(
         &self,
         roster: &Roster,
@@ -517,7 +530,8 @@ impl Nodes {
         change: impl FnOnce(&mut Roster) -> Result<T, String>,
     ) -> Result<T, Unchanged> {
         let _changing = self.changing_roster.lock().await;
-        // Like a `Lead`, but also for a leader that is absent or leaving and so has no lease.
+        // Like a `Lead`, this keeps the node from beginning a new term meanwhile. A `Lead` itself
+        // needs a lease, which a leader that is absent or leaving does not have.
         let _owner = Arc::clone(&self.leads);
         if !self.replica.progress().is_leading {
             return Err(StoreError::NotLeader.into());
@@ -536,7 +550,8 @@ impl Nodes {
         }
         let records = self.replica.records();
         let mut commit = roster.replacement(records)?;
-        // The commit expects the stored version, so that must be the one that was changed.
+        // The commit expects the version of the roster that is stored now. That must be the roster
+        // to which `change` was applied, or the commit would undo a newer change.
         if !Roster::read(records).is_ok_and(|stored| stored == *old) {
             return Err(StoreError::Busy.into());
         }

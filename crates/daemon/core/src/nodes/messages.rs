@@ -29,7 +29,7 @@ pub trait Message: Encode<()> + for<'b> Decode<'b, ()> + Send + Sync + 'static {
     /// Its unique name.
     const KIND: &'static str;
 
-    /// What the handler returns.
+    /// The type that the handler returns.
     type Reply: Encode<()> + for<'b> Decode<'b, ()> + Send + 'static;
 }
 
@@ -40,7 +40,8 @@ pub struct Handlers(Mutex<HashMap<&'static str, Handler>>);
 type Handler = Arc<dyn Fn(NodeId, &[u8]) -> Option<JoinHandle<Vec<u8>>> + Send + Sync>;
 
 impl Handlers {
-    /// Sets the handler of `M`. It runs in its own task, to its end even if the sender goes away.
+    /// Sets the handler of `M`. The handler runs in its own task, and runs to completion even if
+    /// the sender disconnects.
     pub fn set<M: Message, F>(&self, handle: impl Fn(NodeId, M) -> F + Send + Sync + 'static)
     where
         F: Future<Output = M::Reply> + Send + 'static,
@@ -54,7 +55,8 @@ impl Handlers {
         locked(&self.0).insert(M::KIND, Arc::new(handler));
     }
 
-    /// Starts the handler of `kind`. Returns `None` if there is none, or `body` is not its message.
+    /// Starts the handler of `kind`. Returns `None` if there is no such handler, or `body` is not a
+    /// message of that kind.
     pub(super) fn start(
         &self,
         kind: &str,
@@ -86,16 +88,17 @@ impl Nodes {
         decode(&reply.unwrap_or(Err(LinkError::Lost))?)
     }
 
-    /// Asks the leader, and waits for one if necessary. A handler replies `None` if its node does
-    /// not lead and it has done nothing. The wait for a reply ends if the link fails, or some
-    /// time after another node has taken over.
+    /// Asks the leader, and waits for a leader to be elected if necessary. A handler replies `None`
+    /// if its node does not lead and it has done nothing; the message is then sent again. The wait
+    /// for a reply ends if the link fails, or some time after another node has taken over.
     pub async fn ask_leader<M, R>(&self, message: &M) -> Result<R, LinkError>
     where
         M: Message<Reply = Option<R>>,
         R: for<'b> Decode<'b, ()>,
     {
-        // The current request's body stays in memory during the wait, so it is accounted for, even
-        // if only the leader can identify its sender.
+        // The current request's body stays in memory during the wait, so it must be charged to a
+        // party. It is charged as anonymous unless it is already charged, because perhaps only the
+        // leader can identify its sender.
         if body::assign(Party::Anonymous).is_err() {
             let cause = "too many requests wait for the leader";
             return Err(LinkError::NotSent(cause.to_owned()));
@@ -139,14 +142,15 @@ impl Nodes {
         self.ask_each(others, message, time_max).await
     }
 
-    /// Returns the present nodes. A node that has joined always counts itself.
+    /// Returns the nodes that are [present](MemberState::Present). If this node has joined, it is
+    /// included in any state.
     pub fn present(&self) -> Vec<NodeId> {
         let roster = self.roster();
         let is_present = |it: &&Member| it.state == MemberState::Present || it.id == self.id();
         roster.joined().filter(is_present).map(|it| it.id).collect()
     }
 
-    /// Returns the reply of each other present node to `message`. Fails if one does not answer,
+    /// Returns the reply of each other present node to `message`. Fails if a node does not answer,
     /// because the result would be incomplete; a retry succeeds once that node is marked absent.
     pub(crate) async fn gather<M, R>(self: &Arc<Self>, message: &M) -> Result<Vec<R>, StoreError>
     where
@@ -188,7 +192,8 @@ impl Nodes {
         asking.join_all().await
     }
 
-    /// Asks a node at the address and with the key in `peer`, which the roster may not have yet.
+    /// Asks a node at the address and with the key in `peer`, which the stored list of nodes may
+    /// not have yet.
     pub(super) async fn ask_member<M: Message>(
         &self,
         peer: &Member,
@@ -238,7 +243,8 @@ impl Nodes {
 
 pub(super) fn encode(value: &impl Encode<()>) -> Vec<u8> {
     let mut bytes = Vec::new();
-    // Writing to memory cannot fail, and no message's own encoding does.
+    // This cannot fail: neither writing to memory nor the `Encode` implementation of any message
+    // returns an error.
     if minicbor::encode(value, &mut bytes).is_err() {
         std::process::abort();
     }

@@ -1,8 +1,9 @@
-//! Lets etcd decide which process acts as this node, since a cloned machine has the same keys.
+//! Lets etcd decide which process acts as this node, since a cloned machine has the same keys. That
+//! process is the node's *owner*, and a row in etcd names it.
 //!
-//! A new process challenges the owner's row in etcd. A running owner must clear the challenge
-//! before etcd renews its lease. So once a challenge has stood for a whole lease, the former owner
-//! holds no lease from etcd.
+//! A new process *challenges* the owner by setting a flag in that row. A running owner must clear
+//! the flag before it can renew its lease through etcd. So once a challenge has stood for a whole
+//! lease, the former owner holds no lease from etcd.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -50,8 +51,9 @@ enum Obstacle {
     Store(SharedError),
 }
 
-/// Identifies this process. Processes that lock the same folder under the same kernel cannot
-/// overlap, so they share an instance, and a restart does not wait.
+/// Returns the ID of this process. Processes that lock the same data folder under the same running
+/// kernel cannot overlap, so they get the same ID. A restarted process is therefore still the
+/// owner, and need not wait for a lease to expire.
 pub(super) fn instance(env: &Env, boot_id: Option<&[u8]>, folder: &Path) -> io::Result<Instance> {
     let Some(boot_id) = boot_id else {
         return Ok(env.random_bytes());
@@ -76,7 +78,8 @@ impl Nodes {
         matches!(*locked(&self.ownership), Ownership::Held { .. }) && !self.is_duplicate()
     }
 
-    /// Fails unless this process may renew its lease, given the `row` that a read sent at `sent` found.
+    /// Fails unless this process may renew its lease. `row` is the owner's row, as found by a read
+    /// that was sent at the time `sent`.
     pub(super) async fn check_ownership(
         &self,
         row: Option<(Owner, Revision)>,
@@ -84,8 +87,8 @@ impl Nodes {
     ) -> Result<(), Problem> {
         match self.claim(row, sent).await {
             Ok(()) => Ok(()),
-            // A full etcd accepts no change that this process could miss, so it must not stop this
-            // node's reads.
+            // A full etcd cannot record the owner, but it also accepts no change that this process
+            // could miss. It must therefore not keep this node from serving reads.
             Err(Obstacle::Store(SharedError::Full(_))) if self.has_sought_original() => Ok(()),
             Err(Obstacle::Waiting | Obstacle::Store(SharedError::Full(_))) => {
                 Err(Problem::passing(WAITING))
@@ -105,7 +108,7 @@ impl Nodes {
     async fn claim(&self, row: Option<(Owner, Revision)>, sent: Instant) -> Result<(), Obstacle> {
         let roster = self.roster();
         let own = roster.member(self.id());
-        // A node that is no member can neither serve nor lead.
+        // A node that is not a member needs no ownership, because it can neither serve nor lead.
         let Some(own) = own.filter(|own| own.has_joined() && own.key == self.keys.own.public)
         else {
             return Ok(());
@@ -136,13 +139,14 @@ impl Nodes {
         Ok(())
     }
 
-    /// Lets the next process of a node that has left begin at once, wherever it runs.
+    /// Deletes the owner's row once this node has left, so that its next process can become the
+    /// owner at once, on any machine.
     pub(super) async fn release_ownership(&self) {
         let ownership = *locked(&self.ownership);
         if let Ownership::Held { revision, .. } = ownership
             && !self.lease_holders().contains(&self.id())
         {
-            // Otherwise that process waits for one lease.
+            // If this fails, the next process only has to wait for one lease.
             let _released = owners::write(&*self.options.shared, self.id(), revision, None).await;
         }
     }

@@ -1,5 +1,6 @@
-//! Nodes compare their positions over the link, twice a second and after each change. This
-//! acknowledges changes, and exposes an etcd that shows a node an old or a separate history.
+//! Nodes compare their positions, the last commits in their copies of the store, twice a second and
+//! after each change. A reply acknowledges that its sender has the changes up to its position. The
+//! comparison also exposes an etcd that shows one node an old or a separate series of commits.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,15 +21,16 @@ use super::{Member, MemberState, Message, NodeId, Nodes, View};
 
 const COMPARE_INTERVAL: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// How long a node delays its reply to reach the sender's position, and how long the sender waits.
+/// How long a node delays its reply while it catches up with the sender's position.
 const REPLY_DELAY_MAX: Duration = Duration::from_millis(500);
+/// How long the sender of a comparison waits for the reply.
 pub(super) const COMPARE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long [`Nodes::catch_up`] waits.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The margin that is added to another node's lease, besides 1% of it, to allow for clock drift.
 const LEASE_MARGIN: Duration = Duration::from_millis(100);
 
-/// Tells a node the sender's position, and asks for its own.
+/// Sends a node the sender's position, and asks for that node's position.
 #[derive(Encode, Decode)]
 pub(super) struct Compare {
     #[n(0)]
@@ -49,7 +51,8 @@ pub(super) struct Compared {
     /// Whether its key process has the domain keys of that position.
     #[n(1)]
     has_seal: bool,
-    /// Whether it has made sure that etcd has lost no commits.
+    /// Whether it has made sure, [with other nodes](super::witnesses), that etcd has lost no
+    /// commits.
     #[n(2)]
     is_established: bool,
     /// Its system clock, in milliseconds since the epoch.
@@ -73,18 +76,20 @@ impl Message for Compare {
 pub(super) struct Peer {
     /// The highest position that it has reported.
     pub(super) position: Position,
-    /// The index up to which it serves this node's history.
+    /// The index up to which it has confirmed that it serves with the same commits as this node.
     acknowledged: u64,
     /// When it last proved that it keeps up.
     pub(super) heard: Option<Instant>,
-    /// When the last comparison that it answered was sent. It was not beyond `position` then.
+    /// When this node sent the last comparison that the peer answered. At that time, the peer had
+    /// no commit beyond `position`.
     pub(super) last_answer: Option<Instant>,
     /// Its system clock in that answer, and whether its disk was full.
     pub(super) clock: Option<Reading>,
     pub(super) is_full: bool,
     /// Whether this node has tried to reach it.
     pub(super) was_asked: bool,
-    /// Whether it has ever answered, and whether it was then established.
+    /// Whether it has answered since this node started or last lost contact with etcd, and whether
+    /// it then reported being [established](super::witnesses).
     pub(super) has_answered: bool,
     pub(super) is_established: bool,
     pub(super) directions: Directions,
@@ -154,7 +159,9 @@ async fn compare_with(nodes: Arc<Nodes>, id: NodeId) -> NodeId {
         });
         let acknowledged = acknowledged.map(|reply| reply.position.index);
         let keeps_up = acknowledged >= Some(compare.position.index);
-        // Another process of that node may hold a lease, and lack what this one has.
+        // A reply acknowledges changes only if it comes from the one process that acts as that
+        // node. Otherwise another process of the node may hold a lease, and lack the changes that
+        // the replying process has.
         let process = reply.as_ref().and_then(|reply| reply.instance);
         let is_sole = process
             .is_none_or(|(instance, is_owner)| nodes.accept_instance(id, instance) && is_owner);
@@ -195,8 +202,8 @@ impl Peer {
 }
 
 impl View {
-    /// Returns the latest time at which `member` can serve without a commit that was made by
-    /// `committed`.
+    /// Returns the latest time at which `member` can still be serving although it lacks a commit.
+    /// `committed` is a time by which that commit had been made.
     pub(super) fn lease_end(&self, member: &Member, committed: Instant) -> Instant {
         let last_renewal = match (member.state, self.since.get(&member.id)) {
             _ if !member.may_hold_lease() => return Instant(Duration::ZERO),
@@ -217,10 +224,12 @@ impl Nodes {
         self.settle_at(index, reached).await;
     }
 
-    /// As [`Nodes::settle`], for the changes of `table` that this process has applied. Without
-    /// etcd no node acknowledges earlier ones, so waiting for them would stall it after a restart.
+    /// As [`Nodes::settle`], but only for the changes of `table` that this process has applied. It
+    /// does not wait for changes from before this process started. While etcd is down no node
+    /// acknowledges those, so after a restart the wait would stall the caller.
     pub(crate) async fn settle_table(&self, table: Table) {
-        // The copy shows a commit before the view includes it.
+        // A commit is readable in the copy before `view` records it, so first wait until `view` is
+        // up to date.
         self.replica.quiesce().await;
         let change = {
             let view = self.view.borrow();
@@ -233,7 +242,7 @@ impl Nodes {
     }
 
     /// Waits until every other node has the domain keys with which this node's key process now
-    /// wraps, or has lost its lease.
+    /// encrypts keys, or has lost its lease.
     pub async fn settle_seal(&self) {
         let (index, reached) = self.view.borrow().seal_changed;
         if index > 0 {
@@ -259,13 +268,14 @@ impl Nodes {
         }
     }
 
-    /// Waits until this node has the commit `index`. Returns `false` after a few seconds.
+    /// Waits until this node has the commit `index`. Returns `false` if that takes more than a few
+    /// seconds.
     pub(crate) async fn catch_up(&self, index: u64) -> bool {
         self.reach(index, self.scaled(CATCH_UP_TIMEOUT)).await
     }
 
-    /// Returns the latest time at which the node `id` can serve without a commit that was made by
-    /// `committed`.
+    /// Returns the latest time at which the node `id` can still be serving although it lacks a
+    /// commit. `committed` is a time by which that commit had been made.
     pub fn lease_end_of(&self, id: NodeId, committed: Instant) -> Instant {
         let view = self.view.borrow();
         let member = view.roster.member(id);
@@ -279,7 +289,8 @@ impl Nodes {
         holders.map(|member| member.id).collect()
     }
 
-    /// Returns how long another node can serve after it was last confirmed, if any may be serving.
+    /// Returns the longest time for which another node can serve after its last lease renewal, or
+    /// zero if no other node may hold a lease.
     pub fn longest_other_lease(&self) -> Duration {
         let roster = self.roster();
         let holders = roster.members.iter().filter(|it| it.may_hold_lease());

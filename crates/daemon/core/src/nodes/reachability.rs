@@ -1,5 +1,7 @@
 //! Detects links that work in one direction only, as after a change to a firewall. A node needs
-//! both: the leader asks it to acknowledge changes, and it forwards calls to the leader.
+//! both directions: the leader asks it to acknowledge changes, and it forwards calls to the leader.
+//! The evidence is the *comparisons* that all nodes send each other regularly; see
+//! [`super::peers`].
 
 use std::time::Duration;
 
@@ -11,17 +13,18 @@ use crate::threads::sharded::locked;
 /// A node that has received no message for this long may be the one that is cut off.
 const UNREACHED_MAX: Duration = Duration::from_secs(2);
 /// How long a link may work in one direction only. It exceeds [`UNREACHED_MAX`] by more than the
-/// time between two comparisons, so a node that nobody reaches is recognized first.
+/// time between two comparisons. A node that nobody reaches thus notices and reports that it is cut
+/// off, before any other node is blamed for the failing links.
 const ONE_WAY_MAX: Duration = Duration::from_millis(3500);
 
 /// Both directions of the link to one other node.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Directions {
-    /// When its last comparison arrived.
+    /// When the other node's last comparison arrived.
     received: Option<Instant>,
-    /// Whether it then reported that other nodes reach it.
+    /// Whether the other node reported in that comparison that it receives messages from any node.
     is_reached: bool,
-    /// Since when this node cannot reach it, although others do.
+    /// Since when this node cannot reach the other node, although further nodes can.
     failing_since: Option<Instant>,
 }
 
@@ -35,7 +38,7 @@ impl Directions {
         self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
     }
 
-    /// Returns whether its comparisons arrive.
+    /// Returns whether the other node's comparisons are arriving.
     pub(super) fn is_in_contact(&self, now: Instant) -> bool {
         (self.received).is_some_and(|it| now.since(it) < UNREACHED_MAX)
     }
@@ -56,7 +59,7 @@ impl Nodes {
         self.now().since(*locked(&self.last_reached)) < UNREACHED_MAX
     }
 
-    /// Returns whether `member` cannot reach this node, although others do.
+    /// Returns whether `member` cannot reach this node, although other nodes can.
     pub(super) fn is_unreached_by(&self, member: &Member) -> bool {
         let peer = self.peers.borrow().get(&member.id).copied();
         let since = self.view.borrow().since.get(&member.id).copied();
@@ -64,7 +67,8 @@ impl Nodes {
         last.is_some_and(|last| self.now().since(last) >= ONE_WAY_MAX) && self.is_reached()
     }
 
-    /// Returns whether this node cannot reach a majority of the nodes, although others do.
+    /// Returns whether a majority of the nodes are unreachable for this node, although other nodes
+    /// reach them.
     pub(super) fn cannot_reach_majority(&self) -> bool {
         let (roster, now) = (self.roster(), self.now());
         let peers = self.peers.borrow();

@@ -1,5 +1,5 @@
-//! The list of nodes. It is a single sealed record, so that every change to it is ordered within
-//! the store's history.
+//! The roster: the list of nodes. It is a single record of the store, so that every change to it
+//! has a place in the order of the store's commits.
 
 use std::io;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use strongroom_store::{Commit, Expect, Name, SealedStore, StoreError, Table, Tra
 const FORMAT: u8 = 1;
 /// The most nodes and open invitations.
 pub(super) const MEMBERS_MAX: usize = 32;
-/// The most removed nodes that are remembered, so that they can be told of their removal.
+/// The most removed nodes that are remembered, so that they can still learn of their removal.
 const RETIRED_MAX: usize = 64;
 
 /// The lifecycle state of a node.
@@ -53,13 +53,15 @@ pub struct Member {
     pub zone: Option<String>,
     #[n(4)]
     pub state: MemberState,
-    /// Counts the changes of `state`, so that a node that missed some still notices them.
+    /// Counts the changes of `state`, so that a node notices a change even if it missed the commits
+    /// and `state` is back at its former value.
     #[n(5)]
     pub(super) state_changes: u64,
-    /// The longest lease that it may hold.
+    /// The longest lease that the node may hold.
     #[n(6)]
     pub(crate) lease_millis: u32,
-    /// The SubjectPublicKeyInfo of its link key, or of its invitation's.
+    /// The SubjectPublicKeyInfo of the key with which the node authenticates to other nodes. Until
+    /// it has joined, that is the key of its invitation.
     #[cbor(n(7), with = "minicbor::bytes")]
     pub(super) key: Vec<u8>,
     /// When its invitation expires, in milliseconds since the epoch.
@@ -143,8 +145,9 @@ impl Roster {
         self.members.iter().filter(|member| member.has_joined())
     }
 
-    /// Returns whether `next` is safe however late it is committed: changes still wait for each
-    /// present node, and no lease that is waited for becomes shorter.
+    /// Returns whether `next` may replace this roster. A commit can take effect arbitrarily late,
+    /// and a present node can renew its lease until then. So changes must still wait for each node
+    /// that is present now, and no lease that they wait for may become shorter.
     pub(super) fn may_become(&self, next: &Self) -> bool {
         let mut holders = self.members.iter().filter(|it| it.may_hold_lease());
         holders.all(|old| match next.member(old.id) {
@@ -153,7 +156,8 @@ impl Roster {
         })
     }
 
-    /// Drops invitations that expired before `now`, and the oldest of too many retired nodes.
+    /// Drops the invitations that have expired by `now`, and the oldest retired nodes beyond
+    /// [`RETIRED_MAX`].
     pub(super) fn prune(&mut self, now: i64) {
         let is_retired = |member: &Member| member.state == MemberState::Retired;
         let retired = self.members.iter().filter(|it| is_retired(it)).count();

@@ -62,7 +62,8 @@ pub struct NodeStatus {
     /// The bytes that etcd may use.
     #[n(12)]
     pub store_quota_bytes: Option<u64>,
-    /// The newest stored version that its program supports; absent if that is 1, or it does not answer.
+    /// The newest stored version that its program supports. It is absent if the node does not
+    /// answer, or if its program supports only version 1 and does not send this field.
     #[n(13)]
     pub program_version: Option<u8>,
 }
@@ -82,7 +83,7 @@ pub(super) struct Problem {
     pub(super) text: String,
     /// Whether it needs an operator.
     pub(super) is_lasting: bool,
-    /// Whether etcd answers, but with another history than this node's.
+    /// Whether etcd answers, but its commits do not continue this node's copy of the store.
     pub(super) is_history_lost: bool,
 }
 
@@ -94,7 +95,7 @@ pub(super) struct Problems {
     pub(super) membership: Option<Problem>,
     /// Why the other nodes cannot renew the lease in place of etcd.
     pub(super) failsafe: Option<Problem>,
-    /// These do not keep the node from serving.
+    /// This problem, `rows` and `compaction` do not keep the node from serving.
     pub(super) usage: Option<Problem>,
     pub(super) rows: Option<Problem>,
     pub(super) compaction: Option<Problem>,
@@ -228,7 +229,8 @@ impl Nodes {
         ClusterStatus { nodes, differences }
     }
 
-    /// Waits until this node serves. Fails with the cause if that needs an operator or takes long.
+    /// Waits until this node serves. Fails with the cause if the cause needs an operator, or after
+    /// a timeout.
     pub async fn wait_until_serving(&self) -> Result<(), String> {
         let deadline = Instant::now() + self.scaled(SERVING_WAIT_MAX);
         while !self.accepts_calls() {
@@ -274,7 +276,8 @@ impl Nodes {
         let old = std::mem::replace(task(&mut locked(&self.problems)), problem.clone());
         match problem {
             same if same == old => {}
-            // The errors of one outage vary, and the health conditions describe it.
+            // During an outage of etcd the error text keeps changing. Only the first error is
+            // logged, because the health conditions describe the outage.
             Some(_) if old.is_some() && self.is_without_store() => {}
             Some(problem) if problem.is_lasting => tracing::error!("{}", problem.text),
             Some(problem) => tracing::info!("{}", problem.text),
@@ -283,7 +286,7 @@ impl Nodes {
     }
 }
 
-/// Returns the status of a node that does not answer, as far as the roster has it.
+/// Returns the status of a node that does not answer, from its entry in the stored list of nodes.
 fn silent(member: &Member, state: &str, problem: Option<String>) -> NodeStatus {
     NodeStatus {
         id: member.id,
@@ -303,7 +306,7 @@ fn silent(member: &Member, state: &str, problem: Option<String>) -> NodeStatus {
     }
 }
 
-/// Names each setting that has several values, with the nodes that share each.
+/// Names each setting whose value differs between nodes, and groups the nodes by their value.
 fn differences(settings: &[(String, BTreeMap<String, String>)]) -> Vec<String> {
     let names: BTreeSet<_> = settings.iter().flat_map(|(_, all)| all.keys()).collect();
     let describe = |name: &String| {

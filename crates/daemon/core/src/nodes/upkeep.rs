@@ -1,5 +1,5 @@
-//! Keeps etcd from filling up: the leader discards old revisions, and changes are refused while
-//! there is still room for takeovers and for nodes to come and go.
+//! Keeps etcd from filling up. The leader discards old revisions. Ordinary changes are refused
+//! early, while etcd still has room for changes of the leader and for nodes to join and leave.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,11 +18,13 @@ const FIRST_USAGE_INTERVAL: Duration = Duration::from_millis(100);
 const FAILURES_MAX: u32 = 3;
 /// How many usage intervals pass between compactions: one minute.
 const INTERVALS_PER_COMPACTION: u32 = 30;
-/// How many of those minutes of history are kept. A node that was away longer reloads its copy.
+/// How many minutes of old revisions are kept. A node that was away longer reloads its whole copy
+/// of the store.
 const MINUTES_KEPT: usize = 5;
 /// The share of etcd's quota from which operators are warned.
 pub(super) const FILLING_PERCENT: u64 = 60;
-/// The share from which each account gets only a part of the remaining space.
+/// The share from which etcd's remaining space is rationed, so that each account can use only a
+/// part of it.
 pub(crate) const RATIONED_PERCENT: u64 = 72;
 /// The share from which changes are refused.
 pub(crate) const USED_PERCENT_MAX: u64 = 80;
@@ -61,7 +63,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
 }
 
 impl Nodes {
-    /// Returns how much space etcd used when it last answered, unless it withholds that.
+    /// Returns how much space etcd used when it was last measured, or `None` if it has not been
+    /// measured or its measurements keep failing.
     pub fn usage(&self) -> Option<SharedUsage> {
         let usage = *locked(&self.usage);
         usage.filter(|_| !self.is_usage_unknown())
@@ -77,7 +80,8 @@ impl Nodes {
                 (*locked(&self.usage), *failures) = (Some(usage), 0);
                 self.set_problem(|problems| &mut problems.usage, None);
             }
-            // An outage has its own condition, and stops all changes.
+            // Failures during an outage of etcd are not counted. The outage has its own health
+            // condition, and stops all changes anyway.
             Err(_) if self.confirmation.borrow().is_none() => *failures = 0,
             Err(error) => {
                 *failures = failures.saturating_add(1);
@@ -89,7 +93,7 @@ impl Nodes {
         }
     }
 
-    /// Fails if etcd is too full for a change, or may be.
+    /// Fails if etcd is too full for an ordinary change, or its usage is unknown.
     pub(crate) fn check_room(&self) -> Result<(), StoreError> {
         if self.is_usage_unknown() {
             return Err(StoreError::SharedUnmeasured);

@@ -1,6 +1,8 @@
-//! The confirmation that a node needs from its peers before it serves or leads after losing contact
-//! with etcd. A restored etcd looks consistent to a node that missed the lost commits, so etcd's
-//! confirmation alone is not enough.
+//! The check with other nodes that a node must pass before it serves or leads, after its start or
+//! after losing contact with etcd. An etcd that was restored from a snapshot looks consistent to a
+//! node that missed the lost commits, so etcd's confirmation of the node's copy is not enough.
+//!
+//! The nodes that answer are its *witnesses*. A node that has passed the check is *established*.
 
 use std::sync::atomic::Ordering;
 
@@ -16,7 +18,8 @@ impl Nodes {
         self.was_confirmed_lately() && !self.is_established.swap(true, Ordering::SeqCst)
     }
 
-    /// Returns whether other nodes can rely on this one's view of etcd.
+    /// Returns whether this node is established and etcd has confirmed its copy lately, so that
+    /// other nodes can rely on it as a witness.
     pub(super) fn can_witness(&self) -> bool {
         self.is_established.load(Ordering::SeqCst) && self.was_confirmed_lately()
     }
@@ -26,7 +29,9 @@ impl Nodes {
         last.is_some_and(|last| self.now().since(last) <= self.options.lease)
     }
 
-    /// Notes a confirmation. After a gap, etcd may have been restored, so earlier answers are void.
+    /// Notes that etcd has confirmed the copy. If the previous confirmation is more than a lease
+    /// ago, etcd may have been restored meanwhile, so the other nodes' earlier answers no longer
+    /// count.
     fn note_confirmation(&self) -> Result<(), Problem> {
         let now = self.now();
         let last = *locked(&self.last_confirmed);
@@ -48,13 +53,14 @@ impl Nodes {
         }
     }
 
-    /// Succeeds once an established node has answered, or once the answering nodes and this one
-    /// form a majority of the present nodes. `peers` is their state from before etcd last confirmed
-    /// the copy.
+    /// Succeeds once every other node has been asked, and either an established node has answered,
+    /// or the answering nodes and this node form a majority of the present nodes. `peers` is the
+    /// other nodes' state from before etcd last confirmed the copy.
     pub(super) fn check_witnesses(&self, peers: &[(Member, Peer)]) -> Result<(), Problem> {
         self.note_confirmation()?;
         let roster = self.roster();
-        // A node that is no member can neither serve nor lead, and no other node answers it.
+        // A node that is not a member skips the check: it can neither serve nor lead, and no other
+        // node would answer it.
         let is_member = roster
             .member(self.id())
             .is_some_and(|own| own.has_joined() && own.key == self.keys.own.public);
@@ -72,7 +78,8 @@ impl Nodes {
         let (answered, silent): (Vec<_>, Vec<_>) = present.partition(|(_, it)| it.has_answered);
         let has_witnesses =
             others.iter().any(|(_, it)| it.is_established) || answered.len() + 1 > silent.len();
-        // Even a node that is not needed may know of lost commits.
+        // Ask every node first, because even a node that the majority does not need may know of
+        // lost commits.
         if others.iter().any(|(_, peer)| !peer.was_asked) {
             return Err(Problem::passing(
                 "the other nodes have not been contacted yet",

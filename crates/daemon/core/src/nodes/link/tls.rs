@@ -1,5 +1,5 @@
 //! TLS 1.3 for the node link. Both sides present a raw Ed25519 public key (RFC 7250), which the
-//! roster pins: there is no certificate authority, and nothing expires.
+//! stored list of nodes pins: there is no certificate authority, and nothing expires.
 
 use std::fmt;
 use std::io;
