@@ -53,7 +53,7 @@ impl CredentialUses {
     }
 
     /// Returns the last use of `id` that this node has noted or any node has stored. A damaged
-    /// record is an error, because `None` means unused.
+    /// record is an error, because `None` would claim that `id` was never used.
     pub fn last(&self, state: &State, id: &str) -> Result<Option<CredentialUsageRecord>, Failure> {
         // The buffer is read first. Otherwise a flush between the two reads could hide a use from
         // both.
@@ -96,7 +96,8 @@ impl Usage for CredentialUsageRecord {
     }
 }
 
-/// Adds the removal of the last use of `id`, even a damaged one, to the changes that delete `id`.
+/// Adds the removal of the last use of `id` to `changes`, which delete `id`. A damaged record of
+/// the last use is removed too.
 pub fn remove(state: &State, id: &str, changes: Changes) -> Result<Changes, Failure> {
     let name = store_name(id);
     let (expect, _) = state

@@ -1,6 +1,9 @@
 //! Tracks when keys and credentials were last used. Each use is buffered in memory, and the buffer
-//! is stored in batches. A request never waits for that, so a crash loses the uses since the last
-//! flush.
+//! is flushed to the store in batches. A request never waits for a flush, so a crash loses the uses
+//! since the last flush.
+//!
+//! The buffer is divided into shards. When it is large, the shards [take turns](super::turns), so
+//! that one flush stores only some of them.
 
 mod deferred;
 
@@ -32,7 +35,8 @@ pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
 const SHARD_KEYS_MAX: usize = SHARD_ENTRIES_DEFERRED_MAX + 4_096;
 /// A shard of this size starts a flush at the next tick.
 const SHARD_KEYS_HIGH: usize = SHARD_ENTRIES_DEFERRED_MAX + 2_048;
-/// A use is stored without waiting for its shard's turn if the stored use is older than this.
+/// If the stored use of a key is older than this, the key was *idle*. Its next use, called a *first
+/// use*, is stored without waiting for its shard's turn.
 const STORED_AGE_MAX: Duration = Duration::from_secs(60 * 60);
 /// How long a node waits for the leader to store one commit.
 const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
@@ -42,7 +46,7 @@ pub const KEYS_PER_COMMIT: usize = 64;
 
 /// The record of a last use.
 pub trait Usage: Record + Clone + PartialEq + Send + Sync {
-    /// Identifies what was used.
+    /// Identifies the key or credential that was used.
     type Key: Clone + Hash + Ord + Send + Sync + Encode<()> + for<'b> Decode<'b, ()>;
 
     /// The table of these records.
@@ -54,8 +58,8 @@ pub trait Usage: Record + Clone + PartialEq + Send + Sync {
     /// Returns the stored use of `key`, and the version that a write must expect.
     fn read(state: &State, key: &Self::Key) -> Result<(Expect, Option<Self>), Failure>;
 
-    /// Adds this use to `changes`, which then conflict if `key` is deleted first. Returns false if
-    /// it is already gone.
+    /// Adds this use to `changes`, which then conflict if `key` is deleted before they are
+    /// committed. Returns false if `key` is already deleted.
     fn put(
         &self,
         state: &State,
@@ -76,7 +80,7 @@ pub struct LastUses<U: Usage = KeyUsageRecord> {
     added: Mutex<Vec<U::Key>>,
     /// Whether the last attempt to store first uses failed.
     has_failed: AtomicBool,
-    /// Held while the buffer is copied to the local store.
+    /// Held while the buffer is copied to the local store; see [`deferred`].
     saving: tokio::sync::Mutex<()>,
 }
 
@@ -127,8 +131,8 @@ impl Use<'_> {
 }
 
 impl LastUses {
-    /// Records that a call of `account` used `keys`. A key of another account gets the event ID
-    /// that its owner sees.
+    /// Records that a call of `account` used `keys`. For a key of another account, the use has the
+    /// ID of the audit event that the key's owner sees.
     pub fn note(&self, account: &AccountId, used: Use<'_>, keys: &[KeyName]) {
         for key in keys {
             if key.account == *account {
@@ -152,7 +156,7 @@ impl LastUses {
         times
     }
 
-    /// Notes a use of `key`, unless a later one is known.
+    /// Notes a use of `key`, unless a later use is known.
     pub fn note_one(&self, key: &KeyName, used: &Use<'_>) {
         self.note_with(
             key,
@@ -164,8 +168,9 @@ impl LastUses {
 }
 
 impl<U: Usage> LastUses<U> {
-    /// Notes a use at `time`, unless a later one is known. `replace` can reuse the allocations of
-    /// an earlier one.
+    /// Notes a use at `time`, unless a later use is known. `create` builds the record if the key
+    /// has none in the buffer. Otherwise `replace` overwrites that record, and can reuse its
+    /// allocations.
     pub(super) fn note_with(
         &self,
         key: &U::Key,
@@ -203,7 +208,8 @@ impl<U: Usage> LastUses<U> {
         !locked(&self.added).is_empty()
     }
 
-    /// Returns the uses that the store of a standby lacks, and forgets the others.
+    /// On a standby, returns the buffered uses that its store does not have yet. It forgets the
+    /// other uses, and those of deleted keys.
     pub(crate) fn unstored(&self, state: &State) -> Vec<(U::Key, U)> {
         locked(&self.added).clear();
         warn_of_dropped(self);
@@ -272,7 +278,8 @@ pub fn of(
 /// whose turn it is. Returns whether anything was due.
 pub async fn flush_if_due<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<bool, Failure> {
     let is_due = uses.is_due(state.env.clock.monotonic());
-    // A node retries at once, because policies on other nodes can depend on a first use.
+    // After a failure, a single server waits for the next flush. A node of a cluster retries at
+    // once, because policies that other nodes evaluate can depend on a first use.
     let may_try = state.nodes().is_some() || !uses.has_failed.load(Ordering::Relaxed);
     let first = match is_due || may_try {
         true => store_first_uses(state, uses).await,
@@ -355,7 +362,8 @@ async fn store_first_uses<U: Usage>(state: &State, uses: &LastUses<U>) -> Result
     let stored = store_all(state, uses, &first, Deadline::default()).await;
     uses.has_failed.store(stored.is_err(), Ordering::Relaxed);
     let stored = stored.map(|()| !first.is_empty());
-    // The next pass drops those that were stored, and tries the others again.
+    // Queue these keys again. The next pass drops the keys whose use was stored, and retries the
+    // others.
     locked(&uses.added).extend(first.into_iter().map(|(key, _)| key));
     stored
 }
@@ -363,7 +371,8 @@ async fn store_first_uses<U: Usage>(state: &State, uses: &LastUses<U>) -> Result
 /// Returns whether the store has no use of `key` shortly before `used`.
 fn was_idle<U: Usage>(state: &State, key: &U::Key, used: &U) -> bool {
     match U::read(state, key) {
-        // An unreadable record is tried in every flush, so that its failure stays reported.
+        // An unreadable record counts as idle. Every flush then tries to store the use, so that the
+        // failure stays reported.
         Ok((_, None)) | Err(_) => true,
         Ok((_, Some(stored))) => {
             UnixMillis::from(used.time()).since(stored.time().into()) >= STORED_AGE_MAX
@@ -371,7 +380,8 @@ fn was_idle<U: Usage>(state: &State, key: &U::Key, used: &U) -> bool {
     }
 }
 
-// The commit depends on the keys' records, so that a use never outlives its key.
+// The commit depends on the keys' records, so that no use is stored for a key that was deleted
+// meanwhile.
 async fn store<U: Usage>(
     state: &State,
     uses: &LastUses<U>,
@@ -381,7 +391,8 @@ async fn store<U: Usage>(
     let mut is_empty = true;
     for (name, used) in page {
         let (expect, stored) = U::read(state, name)?;
-        // Keep the later date, even a future one: the system clock may have been set back.
+        // Keep the later date, even if it lies in the future: the system clock may have been set
+        // back.
         if stored.is_none_or(|old| old.time() <= used.time()) {
             is_empty &= !used.put(state, name, expect, &mut changes)?;
         }

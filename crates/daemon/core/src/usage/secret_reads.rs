@@ -13,7 +13,7 @@ use crate::storage::secrets::SecretAttributes;
 use crate::threads::sharded::{SHARDS, Sharded};
 
 /// The maximum number of secrets in the buffer. A read that does not fit is dropped, and a later
-/// one records the day.
+/// read of the secret records the day.
 const SECRETS_MAX: usize = 65_536;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
@@ -37,7 +37,7 @@ pub fn day_of(UnixMillis(time): UnixMillis) -> Millis {
 }
 
 impl SecretReads {
-    /// Notes a read of `version` on `day`, unless a later one is known.
+    /// Notes a read of `version` on `day`, unless a later read is known.
     pub fn note(&self, arn: String, version: &str, day: Millis) {
         let mut shard = self.days.shard(&arn);
         if shard.len() >= SECRETS_MAX / SHARDS {
@@ -50,7 +50,8 @@ impl SecretReads {
         }
     }
 
-    /// Forgets the reads of `arn`, unless there were others since `stored`.
+    /// Forgets the buffered reads of `arn` if they still equal `stored`, which means that no read
+    /// was added since.
     pub fn forget(&self, arn: &String, stored: &Days) {
         let mut shard = self.days.shard(arn);
         if shard.get(arn) == Some(stored) {
@@ -72,8 +73,8 @@ impl SecretReads {
         self.has_added.load(Ordering::Relaxed)
     }
 
-    /// Returns the reads that the store of a standby lacks, and forgets the others. `find` returns
-    /// the stored secret with an ARN.
+    /// On a standby, returns the buffered reads that its store does not have yet, and forgets the
+    /// other reads. `find` returns the stored secret with an ARN.
     pub(crate) fn unstored(&self, find: impl Fn(&str) -> Lookup) -> Vec<(String, Days)> {
         self.has_added.store(false, Ordering::Relaxed);
         let mut reads = self.days.all();

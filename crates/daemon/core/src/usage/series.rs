@@ -1,5 +1,7 @@
-//! The metrics that CloudWatch shows. Samples are buffered in memory, and flushed to the store each
-//! minute. A request never waits for that, so a crash loses the samples since the last flush.
+//! The metrics that CloudWatch shows. A *series* is one metric with its dimensions, in one account
+//! and Region. A *sample* summarizes the values of a series in one minute or hour. Samples are
+//! buffered in memory, and flushed to the store each minute. A request never waits for a flush, so
+//! a crash loses the samples since the last flush.
 //!
 //! Sources: KMS Developer Guide, "Monitoring KMS keys with Amazon CloudWatch"; for retention,
 //! CloudWatch API, GetMetricStatistics.
@@ -39,8 +41,8 @@ pub use noted::Place;
 pub use sample::Detail;
 pub use time::{Minute, Minutes};
 
-/// The lock on an account's stored series. Each account has its own, because a call holds it while
-/// its commit waits for a turn.
+/// The lock on an account's stored series. A call holds it while its commit waits in the store's
+/// queue, so each account has its own lock, and cannot block other accounts.
 const ACCOUNT_LOCK: LockClass = LockClass("stored series");
 /// The maximum number of buffered series. Samples of further series are dropped.
 pub const SERIES_MAX: usize = SHARDS * SHARD_ENTRIES_DEFERRED_MAX + 65_536;
@@ -105,7 +107,8 @@ pub struct Measurements {
     /// The latencies of the current minute, which are also merged into `noted` later.
     calls: calls::Calls,
     dropped: AtomicU64,
-    /// Held while samples move to the store, because a concurrent reader would count them twice.
+    /// Held while samples move from the buffer to the store. A concurrent reader would find them in
+    /// both places, and count them twice.
     moving: RwLock<()>,
     /// Provides the [`ACCOUNT_LOCK`], which must be taken before `moving`.
     locks: LockTable,
@@ -120,7 +123,7 @@ struct Schedule {
     turns: Turns,
     /// The number of dropped samples that has already been logged.
     told: u64,
-    /// The cursors of the retention sweep, in the local and the main store.
+    /// The cursors of the retention sweep, in this server's local store and in the main store.
     swept: [Option<Cursor>; 2],
     /// A failure of that sweep since the last flush, which the next flush reports.
     sweep_failure: Option<Failure>,
@@ -194,8 +197,9 @@ impl Measurements {
         }
     }
 
-    /// Merges the separate counters into the buffered series. Each shard stays locked until its
-    /// counts are merged, or a concurrent reader would miss them.
+    /// Merges the separate counters into the buffered series. Each shard of counters stays locked
+    /// until its counts are merged, because a concurrent reader would otherwise find them in
+    /// neither place.
     pub fn merge_counters(&self) {
         for mut shard in self.requests.shards() {
             for (request, count) in shard.drain() {
@@ -219,7 +223,8 @@ impl Measurements {
 
     fn note(&self, series: Series, minute: Minute, sample: Sample) {
         let mut shard = self.noted.shard(&series);
-        // Alarms watch the totals of an account, of which there are few. A flood must not drop them.
+        // A series without dimensions is a total of an account, and is exempt from the limit. There
+        // are few totals and alarms watch them, so a flood of other series must not displace them.
         let is_total = series.dimensions.is_empty();
         let capacity = shard_entries_in_limit().min(SERIES_MAX / SHARDS);
         if !is_total && shard.len() >= capacity && !shard.contains_key(&series) {
@@ -267,7 +272,8 @@ impl Measurements {
 }
 
 /// Counts a successful `operation` at `time`. `keys` holds one key or, for ReEncrypt, the source
-/// and the destination, which may be the same. Each account that owns one of them sees the request.
+/// and the destination, which may be the same. Each account that owns one of the keys sees the
+/// request.
 pub fn note_request(
     measurements: &Measurements,
     operation: Operation,
@@ -290,7 +296,8 @@ pub fn note_sample(measurements: &Measurements, series: Series, time: UnixMillis
     measurements.note(series, Minute::of(time), Sample::one(value));
 }
 
-/// Samples the per-minute metrics, and flushes the buffer if that is due. Returns whether it was.
+/// Samples the per-minute metrics, and flushes the buffer if a flush is due. Returns whether a
+/// flush was due.
 pub async fn tick(state: &State, measurements: &Measurements) -> Result<bool, Failure> {
     sample_expiries(state, measurements);
     flushing::flush_if_due(state, measurements).await
@@ -300,8 +307,8 @@ pub async fn tick(state: &State, measurements: &Measurements) -> Result<bool, Fa
 fn sample_expiries(state: &State, measurements: &Measurements) {
     let minute = Minute::of(state.env.clock.now());
     let sampled = measurements.schedule().sampled.replace(minute);
-    // After a start, wait for the next minute, because the previous run may have sampled this one.
-    // In a cluster, only the leader samples.
+    // After a start, wait for the next minute, because the previous run may have sampled the
+    // current minute. In a cluster, only the leader samples.
     if sampled.is_none_or(|sampled| sampled == minute) || state.lead().is_none() {
         return;
     }
@@ -313,7 +320,8 @@ pub fn note_expiries(state: &State, measurements: &Measurements) {
     let (minute, now) = (Minute::of(state.env.clock.now()), state.later_time());
     for (key, due) in state.records.timers.expiring() {
         let left = due.0.saturating_sub(now.0) / 1000;
-        // Exact: an f64 holds more seconds than there are between any two times here.
+        // A `u32` converts to an `f64` exactly. The key is skipped if its material has already
+        // expired, or expires in more than 136 years.
         let Ok(left) = u32::try_from(left) else {
             continue;
         };
@@ -342,8 +350,9 @@ pub fn measured(
     Ok((found, read))
 }
 
-/// Returns the samples of `series` in `minutes` from [`State::earlier_records`], and the number of
-/// records read.
+/// Returns the samples of `series` in `minutes` that are in the main store, and the number of
+/// records read. It returns none if the server has no separate local store, because [`measured`]
+/// then reads the main store. See [`State::earlier_records`].
 pub(crate) fn measured_earlier(
     state: &State,
     series: &Series,

@@ -10,20 +10,22 @@ use crate::threads::sharded::SHARDS;
 
 /// A flush stores at least this many entries, so a buffer of this size is always stored whole.
 pub const FLUSH_ENTRIES_MIN: usize = 2_048;
-/// A shard with more entries is stored out of turn, which leaves room for new ones.
+/// A shard with more entries than this is stored without waiting for its turn, which leaves room
+/// for new entries.
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
 
 /// With a journal, only a buffer of up to this size is stored whole.
 pub(super) const JOURNALED_ENTRIES_MAX: usize = 16;
-/// A larger buffer has one shard stored once in this many flushes.
+/// With a journal and a larger buffer, only one in this many flushes stores a shard.
 const JOURNALED_FLUSHES_PER_TURN: usize = 7;
 
 /// The memory of a buffered series that is stored each minute.
 const ENTRY_BYTES: usize = 512;
-/// A series that waits for its turn grows to at most this many times that size.
+/// While a series waits for its turn, it grows to at most this many times [`ENTRY_BYTES`].
 const DEFERRED_GROWTH: usize = 4;
 
-/// Returns the size of a shard at which its buffer takes an eighth of the memory limit.
+/// Returns the number of entries in each shard at which the whole buffer takes an eighth of the
+/// memory limit.
 pub(super) fn shard_entries_in_limit() -> usize {
     memory::limit() / 8 / ENTRY_BYTES / SHARDS
 }
@@ -42,7 +44,7 @@ impl Deadline {
 #[derive(Default)]
 pub(super) struct Turns {
     next: usize,
-    /// The flushes since the last turn of [`Self::advance_slowly`].
+    /// The number of flushes since [`Self::advance_slowly`] last gave a shard its turn.
     flushes: usize,
 }
 
@@ -65,7 +67,8 @@ impl Turns {
         due
     }
 
-    /// As [`Self::advance`], for entries that a journal copies each time they are stored.
+    /// As [`Self::advance`], but gives only one shard its turn in [`JOURNALED_FLUSHES_PER_TURN`]
+    /// flushes. It is for entries that the journal copies each time they are stored.
     pub(super) fn advance_slowly(&mut self, sizes: impl Iterator<Item = usize>) -> [bool; SHARDS] {
         let sizes = Vec::from_iter(sizes);
         self.flushes = (self.flushes + 1) % JOURNALED_FLUSHES_PER_TURN;

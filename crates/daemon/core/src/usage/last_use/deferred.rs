@@ -1,5 +1,6 @@
-//! With a journal, the uses of many busy keys reach the main store only once an hour. A copy of the
-//! buffer in the local store keeps a crash or a backup from missing them.
+//! Copies the buffer of last uses to the *local store*, a second store of this server that the
+//! journal does not record. With a journal and many busy keys, each use reaches the main store only
+//! once an hour. The copy keeps a crash or a backup from missing the uses until then.
 
 use minicbor::{Decode, Encode};
 use strongroom_store::{Expect, Name, Table};
@@ -21,8 +22,8 @@ struct Page<K, U>(#[n(0)] Vec<(K, U)>);
 
 impl<U: Usage> Record for Page<U::Key, U> {}
 
-/// Restores the buffer from its local copy. A damaged page is skipped, because it has its own
-/// health condition.
+/// Restores the buffer from its local copy. A damaged page is skipped, because a health condition
+/// reports the damage.
 pub fn load<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<(), Failure> {
     let (local, mut after) = (state.local_records(), None);
     while let Some(page) = local.read_next::<Page<U::Key, U>>(
@@ -37,8 +38,8 @@ pub fn load<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<(), Failure> 
     Ok(())
 }
 
-/// Copies the buffer if storing it would enlarge the journal, and otherwise removes any copy.
-/// Returns whether there is one.
+/// Copies the buffer to the local store if the server has a journal and the buffer is too large to
+/// be journaled at every flush. Otherwise it removes any copy. Returns whether a copy exists now.
 pub(super) async fn save<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<bool, Failure> {
     if state.earlier_records().is_none() {
         return Ok(false);

@@ -7,7 +7,8 @@ use std::hash::Hash;
 
 use crate::threads::sharded::Shards;
 
-/// The maximum number of counters in a shard. A call that would need another one is throttled.
+/// The maximum number of counters in a shard. A call that would need a further counter is
+/// throttled.
 const COUNTED_MAX: usize = 8192;
 
 /// Call counts by `K`, in shards that each have their own lock.
@@ -73,7 +74,7 @@ mod tests {
             calls.count()
         };
         assert_eq!(let_through(1), COUNTED_MAX * SHARDS);
-        // Nobody is let through twice, whoever read the clock too early.
+        // No caller is admitted twice, even if its thread read the clock in an earlier second.
         assert_eq!(let_through(1), 0);
         assert_eq!(let_through(0), 0);
         assert_eq!(let_through(2), COUNTED_MAX * SHARDS);

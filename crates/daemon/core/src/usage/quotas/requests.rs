@@ -23,8 +23,8 @@ const ECC: &str = "ecc";
 const ML_DSA: &str = "ml_dsa";
 const ML_KEM: &str = "ml_kem";
 
-/// The quotas that several operations share, with AWS's values, or the lowest where they vary by
-/// Region. The quota of a single operation is in its `Op::calls_per_second`.
+/// The quotas that several operations share. The values are those of AWS, or AWS's lowest where
+/// they vary by Region. The quota of a single operation is in its `Op::calls_per_second`.
 const SHARED: &[(&str, u32)] = &[
     (SYMMETRIC, 10_000),
     (RSA, 1000),
@@ -50,7 +50,8 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// `operations` are those that may have quotas of their own.
+    /// Builds the quotas from `defaults` and the configured values in `given`. `operations` are the
+    /// operations that may have quotas of their own.
     pub(super) fn new(
         defaults: Defaults,
         given: &BTreeMap<String, u32>,
@@ -128,7 +129,7 @@ fn member<'i>(input: &'i Input<'_>, name: &str) -> &'i str {
 }
 
 /// Returns the name of the quota that a call counts towards. The algorithm reveals the type of key,
-/// because every call with an asymmetric key must name one.
+/// because every call with an asymmetric key must name its algorithm.
 fn name_of(op: &Op, input: &Input<'_>) -> Cow<'static, str> {
     let member = |name| member(input, name);
     let name = match op.name {

@@ -27,7 +27,8 @@ pub const KEY_STORES_MAX: usize = 100;
 const AWS_KEY_STORES: usize = 10;
 /// AWS's quota of keys of one account in one Region.
 const AWS_KEYS: u32 = 100_000;
-/// The default space for the certificates of one account. etcd needs up to three times as much.
+/// The default space for the certificates of one account. In etcd, they take up to three times as
+/// much.
 pub(super) const CERTIFICATE_MIB: usize = 256;
 /// The default number of parameters: the sum of AWS's quotas for the two tiers.
 pub(super) const PARAMETERS: usize = 110_000;
@@ -86,11 +87,13 @@ impl Resources {
     }
 }
 
-/// Cached key counts, for the accounts and Regions that needed one.
+/// Cached key counts, for the accounts and Regions whose quota has been checked.
 #[derive(Default)]
 pub(super) struct Keys(Sharded<Home, Known>);
 
-/// An account, a Region, and in a cluster the term in which their keys were counted.
+/// An account, a Region, and the leader's term of office in which their keys were counted. The term
+/// is 0 on a single server. In a cluster it discards the count once another leader may have created
+/// keys.
 type Home = (AccountId, Region, u64);
 
 #[derive(Clone, Copy)]
@@ -149,8 +152,8 @@ impl Keys {
         (now.since(known.at) < FULL_TIME).then_some(false)
     }
 
-    /// Caches a count that ran from `began` to `at`. If another task has cached one meanwhile, that
-    /// stays, because it includes later reservations.
+    /// Caches a count that ran from `began` to `at`. If another task has cached a count meanwhile,
+    /// that count stays, because it includes later reservations.
     fn note(&self, home: &Home, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
         let mut shard = self.0.shard(home);
         if shard.get(home).is_some_and(|known| known.at >= began) {

@@ -15,8 +15,9 @@ use crate::storage::records::{DimensionRecord, MetricDimension, MetricKind, Samp
 use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Sharded, locked};
 
-/// The number of an account's Regions after which only those in use are measured. A caller needs no
-/// permission to invent a Region, and must not fill the store that way.
+/// Once an account has calls in this many Regions, calls in a further Region are measured only if
+/// that Region is [in use](Origin::is_in_use). A caller needs no permission to invent a Region, and
+/// must not be able to fill the store that way.
 const REGIONS_PER_ACCOUNT_MAX: usize = 16;
 
 /// The account and Region of a call.
@@ -24,7 +25,9 @@ const REGIONS_PER_ACCOUNT_MAX: usize = 16;
 pub(crate) struct Origin<'o> {
     pub account: AccountId,
     pub region: &'o Region,
-    /// Returns whether the Region is measured regardless of the limit. Rarely called.
+    /// Returns whether the Region is in use: AWS has it, or the account has a key or an alarm in
+    /// it. It is then measured regardless of [`REGIONS_PER_ACCOUNT_MAX`]. This is called only once
+    /// that limit is reached.
     pub is_in_use: &'o dyn Fn() -> bool,
 }
 
@@ -52,7 +55,8 @@ impl PartialEq for Subject {
 
 impl Eq for Subject {}
 
-/// Omits the Region: every call computes this hash, and an account has few Regions.
+/// The hash omits the Region, to be cheaper: every call computes it. That causes few collisions,
+/// because an account has few Regions.
 impl Hash for Subject {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.account, self.op.number).hash(state);
@@ -76,7 +80,8 @@ impl Measurements {
         }
     }
 
-    /// Derives the number of calls from their latencies, so that a call pays nothing for it.
+    /// Buffers `latencies`, and derives the number of calls from them, so that a call need not
+    /// update a separate counter.
     fn settle_calls(&self, subject: &Subject, minute: Minute, latencies: Sample) {
         self.count_calls(
             subject.account,

@@ -20,7 +20,7 @@ use crate::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 
 /// The time between two flushes.
 pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
-/// The most hours of a series that one flush stores; more wait for the next one.
+/// The most hours of a series that one flush stores; further hours wait for the next flush.
 const HOURS_PER_FLUSH: usize = 4;
 /// The number of series in one commit. Each needs a write for each of its hours and one for its own
 /// record, and a commit has room for 256 writes.
@@ -45,7 +45,8 @@ pub(super) async fn flush_if_due(
     measurements: &Measurements,
 ) -> Result<bool, Failure> {
     if !measurements.is_due(state.env.clock.monotonic()) {
-        // A pass over the series continues at every tick, so that it keeps pace with many of them.
+        // A retention sweep that has begun continues at every tick, not only at each flush, so that
+        // it keeps pace with a large number of series.
         let is_sweeping = measurements.schedule().swept.iter().any(Option::is_some);
         if is_sweeping && let Err(failure) = retention::sweep(state, measurements).await {
             measurements.schedule().sweep_failure = Some(failure);
@@ -74,12 +75,12 @@ fn log_dropped(measurements: &Measurements) {
     }
 }
 
-/// Stores the buffered samples. Those that cannot be stored stay buffered for the next flush.
+/// Stores the buffered samples. Samples that cannot be stored stay buffered for the next flush.
 pub async fn flush(state: &State, measurements: &Measurements) -> Result<(), Failure> {
     flush_until(state, measurements, Deadline::default()).await
 }
 
-/// As [`flush`], but leaves what it has not reached by `deadline`.
+/// As [`flush`], but the series that it has not reached by `deadline` stay buffered.
 pub(crate) async fn flush_until(
     state: &State,
     measurements: &Measurements,
@@ -105,7 +106,8 @@ async fn flush_shards(
             aside().await;
             let is_due = |series: &Series| is_per_key(series.metric) == of_keys;
             due.extend(measurements.noted.in_shard(index, is_due));
-            // The names of all series would take nearly as much memory as the buffer.
+            // Store the series in portions, because a list of the names of all due series would
+            // take nearly as much memory as the buffer.
             if due.len() > FLUSH_ENTRIES_MIN {
                 result = result.and(store_all(state, measurements, &due, deadline).await);
                 due.clear();
@@ -160,7 +162,8 @@ pub async fn store_directly(
                 .or_default()
                 .insert(minute, sample);
         }
-        // With the record of its series, a full part fills a commit, so no commit has a series twice.
+        // Split a series with too many hours into parts. A full part and the record of its series
+        // fill a whole commit, so no commit has two parts of the same series.
         while let Some(end) = hours.keys().nth(COMMIT_WRITES_MAX - 1).copied() {
             let rest = hours.split_off(&end);
             parts.push((series.clone(), std::mem::replace(&mut hours, rest)));
@@ -185,7 +188,8 @@ pub async fn store_directly(
 }
 
 async fn store(state: &State, measurements: &Measurements, page: &[Series]) -> Result<(), Failure> {
-    // The samples are read under this lock, or two flushes would both add them.
+    // The samples are read under this lock, because two concurrent flushes would otherwise both add
+    // them to the store.
     let _moving = measurements.moving().await;
     let mut changes = Changes::default();
     let mut taken = Vec::new();

@@ -13,7 +13,8 @@ use crate::storage::repository::Series;
 use crate::threads::sharded::{SHARDS, Shards};
 
 pub type Samples = BTreeMap<Minute, Sample>;
-/// Samples in order of time. Most series have one or two, for which a map would take a kilobyte.
+/// Samples in order of time. Most series have only one or two buffered samples, for which a map
+/// would take a kilobyte.
 pub type Buffered = Vec<(Minute, Sample)>;
 
 #[derive(Default)]
@@ -49,7 +50,7 @@ impl Place {
 }
 
 impl Noted {
-    /// The shard of `series`.
+    /// Locks the shard of `series`.
     pub(super) fn shard(&self, series: &Series) -> MutexGuard<'_, BTreeMap<Series, Buffered>> {
         self.0.of(series)
     }

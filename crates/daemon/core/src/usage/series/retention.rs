@@ -18,16 +18,19 @@ use crate::storage::repository::{Changes, Repository, Series, Span};
 pub(super) const MINUTES_KEPT_DAYS: i64 = 15;
 /// How long samples are kept by the hour.
 pub(super) const HOURS_KEPT_DAYS: i64 = 455;
-/// The maximum number of series that one step examines in a store. It ages one day of each at most.
+/// The maximum number of series that one step examines in a store. The step rolls up or deletes at
+/// most one day of each series.
 pub const SERIES_PER_STEP: usize = 64;
 
-/// Runs one step of the sweep, which rolls up or deletes the oldest expired day of the next series.
+/// Runs one step of the sweep: for each of the next few series, it rolls up or deletes the oldest
+/// expired day.
 pub async fn sweep(state: &State, measurements: &Measurements) -> Result<(), Failure> {
     if !state.may(Activity::RunSchedules) {
         return Ok(());
     }
     let today = Minute::of(state.deletion_time()).day();
-    // Only a leader could change the main records of a cluster.
+    // A single server sweeps its main store as well as its local store. A node of a cluster does
+    // not, because only the leader could change the main store.
     let main = state.earlier_records().filter(|_| state.nodes().is_none());
     let mut cursors = std::mem::take(&mut measurements.schedule().swept);
     let is_new_pass = cursors.iter().all(Option::is_none);

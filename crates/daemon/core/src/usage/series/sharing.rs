@@ -1,5 +1,5 @@
-//! Moves the samples of a single server that has become a node into the cluster's store, so that
-//! they outlast that node.
+//! When a single server has become a node, moves its samples from its local store into the
+//! cluster's store, so that they outlast that node.
 
 use strongroom_store::Cursor;
 
@@ -11,19 +11,20 @@ use crate::state::State;
 use crate::storage::records::{MetricKind, SeriesRecord};
 use crate::storage::repository::{Changes, Series, Span};
 
-/// The maximum number of days of hourly samples in one commit. A single day of per-minute samples
-/// has as many records.
+/// The maximum number of days of hourly samples in one commit, at one record for each day.
+/// Per-minute samples move one day at a time, because one such day also has 24 records.
 const DAYS_PER_COMMIT: usize = 24;
 
-/// Moves the series that follows `after`, and returns where the next one is, if there is one.
+/// Moves the series that follows `after`. Returns the cursor for the next call, or `None` after the
+/// last series.
 pub async fn share_next(
     state: &State,
     measurements: &Measurements,
     after: Option<&Cursor>,
 ) -> Result<Option<Cursor>, Failure> {
     let page = state.local_records().list_all_series(after, 1)?;
-    // Custom metrics are not moved. A single server keeps them in its main store, so any in the
-    // local store were recorded after it became a node.
+    // Custom metrics are not moved. A single server keeps them in its main store, so any custom
+    // metric in the local store was recorded after the server became a node.
     for found in page
         .records
         .iter()
@@ -84,7 +85,8 @@ async fn share_days(
     Ok(has_more)
 }
 
-/// Moves the days for one commit between two records, and returns their spans.
+/// Moves as many days as fit into one commit from the lists of `from` to those of `to`. Returns the
+/// spans, the hours or days, whose sample records must move with them.
 fn move_days(from: &mut SeriesRecord, to: &mut SeriesRecord) -> Vec<Span> {
     let take = |from: &mut Vec<i64>, to: &mut Vec<i64>, count: usize| {
         let days = Vec::from_iter(from.drain(..count.min(from.len())));

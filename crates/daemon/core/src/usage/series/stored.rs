@@ -34,7 +34,8 @@ pub(super) fn read(
     Ok((found, spans.len().saturating_add(1)))
 }
 
-/// Merges the sample of `minute` into its step, unless it lies outside `minutes`.
+/// Merges the sample of `minute` into the step of the query that contains it, unless it lies
+/// outside `minutes`. A step is a group of [`Minutes::step`] consecutive minutes.
 pub(super) fn collect(
     found: &mut BTreeMap<Minute, Sample>,
     minutes: &Minutes,

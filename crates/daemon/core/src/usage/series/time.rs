@@ -75,7 +75,8 @@ pub struct Minutes {
 }
 
 impl Minutes {
-    /// Returns the first minute of the step that contains `minute`, if it is one of these minutes.
+    /// Returns the first minute of the step that contains `minute`, or `None` if `minute` is
+    /// outside the range.
     pub(super) fn step_of(&self, minute: Minute) -> Option<Minute> {
         let offset = minute
             .0
