@@ -81,21 +81,23 @@ pub struct Settings {
     pub strictness: Strictness,
     /// The request and resource quotas of accounts. A development server gets them from its hooks.
     pub quotas: Option<Arc<Quotas>>,
-    /// The settings that belong to a single service, by type. A missing one has its default.
+    /// The settings that belong to a single service, by type. A type that is missing has its
+    /// default value.
     pub sections: Arc<Extensions>,
     /// The webhooks that alarms can notify.
     pub webhooks: Arc<Webhooks>,
-    /// Present if a webhook subscribes to events.
+    /// Turns audit records into notifications. Present if a webhook subscribes to events.
     pub audit_watcher: Option<Arc<dyn AuditWatcher>>,
     /// Whether a listener serves the CRLs.
     pub has_crl_listener: bool,
     /// The scheme, host and port at which clients reach the ACME listener, if there is one.
     pub acme_url: Option<Arc<str>>,
-    /// The same for the listener that unlocks disks.
+    /// The scheme, host and port at which clients reach the listener that unlocks disks, if there
+    /// is one.
     pub disks_url: Option<Arc<str>>,
     /// The accounts that may read the status of the server, which describes the operator's hosts.
     pub status_accounts: Arc<[AccountId]>,
-    /// The metrics of the standbys that the status includes.
+    /// The metrics endpoints of the standbys that the server's status includes.
     pub standby_metrics: Arc<[Endpoint]>,
     /// The PKCS#11 tokens that custom key stores may use.
     pub tokens: Arc<[TokenSocket]>,
@@ -107,13 +109,15 @@ pub struct Settings {
     pub accepted_conditions: Arc<[Condition]>,
     /// Present if the server answers calls while it is a standby.
     pub serving_standby: Option<ServingOptions>,
-    /// Absent on a development server, whose data folder may be copied freely.
+    /// The IDs of this machine. Absent on a development server, whose data folder may be copied
+    /// freely.
     pub machine: Option<Machine>,
     /// The hooks of a development server. Absent in production.
     pub development: Option<Arc<dyn Hooks>>,
 }
 
-/// A `strongroom-token`, which custom key stores know by a cluster ID.
+/// The socket of a `strongroom-token` process. A custom key store selects it by giving `cluster` as
+/// its CloudHSM cluster ID.
 pub struct TokenSocket {
     pub cluster: String,
     /// The account that may use it, or `None` for every account of a development server.
@@ -156,7 +160,7 @@ pub struct Core {
     pub state: State,
     /// Settings that do not change while the server runs.
     pub settings: Settings,
-    /// The services, for calls that one makes to another.
+    /// The services, so that one service can call another.
     pub catalog: &'static Catalog,
     pub signers: Signers,
     pub forwards: Forwards,
@@ -170,7 +174,7 @@ pub struct Core {
     pub extensions: Extensions,
     pub last_uses: LastUses,
     pub measurements: Measurements,
-    /// The findings of background tasks.
+    /// The health problems that background tasks have reported.
     pub health: Board,
     deletion_grace: DeletionGrace,
 }
@@ -257,7 +261,8 @@ impl Core {
         );
         Ok(Self {
             signers: Signers::since(self.env.clock.now()),
-            // Two outboxes that move the same records to the audit log would write some twice.
+            // Keep the outbox, because two outboxes that move the same records to the audit log
+            // would write some records twice.
             outbox: Arc::clone(&self.outbox),
             ..next
         })
@@ -280,7 +285,8 @@ impl Core {
         });
     }
 
-    /// Waits briefly until other nodes have the durable records, for a change without an outbox entry.
+    /// Waits briefly until other nodes have copied the durable part of the audit log. Call it for a
+    /// change whose audit record has no outbox entry, and so would be lost with this node.
     pub async fn wait_for_audit_copies(&self) {
         if let Some(nodes) = self.nodes() {
             // Boxed, so that it does not enlarge the future of every call.
@@ -291,7 +297,8 @@ impl Core {
     /// Records the outcome of one round of a background job, for the condition `job_failing`.
     pub fn record_job(&self, job: &'static str, failure: Option<&Failure>) {
         let failure = failure.filter(|failure| match failure {
-            // The next round or the next leader does the work.
+            // These failures are not reported, because the next round or the next leader does the
+            // work.
             Failure::Internal(Cause::Store(StoreError::Closed | StoreError::NotLeader)) => false,
             other => !matches!(other, Failure::Conflict),
         });
@@ -299,7 +306,7 @@ impl Core {
     }
 
     /// Returns whether an error about this unknown access key should name the development
-    /// credentials. An ID that IAM or STS may have issued gets AWS's message alone.
+    /// credentials. If IAM or STS may have issued the ID, the error has only AWS's message.
     pub fn is_placeholder_key(&self, id: &str) -> bool {
         self.settings.development.is_some() && !may_be_issued(id)
     }
@@ -329,7 +336,8 @@ impl Core {
         }
     }
 
-    /// Returns whether the disk has room for ordinary changes, which may use no reserve.
+    /// Returns whether the disk has room for ordinary changes, which must not use the space that
+    /// the store and the audit log reserve for a full disk.
     pub fn has_disk_room(&self) -> bool {
         self.audit.has_room() && !self.records.is_disk_full()
     }

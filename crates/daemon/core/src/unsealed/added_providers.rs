@@ -1,9 +1,11 @@
-//! The identity providers that `strongroom provider add` has stored. Each token's issuer is read
-//! from the store, so a change applies on every node when it is acknowledged.
+//! The identity providers that `strongroom provider add` has stored. For each token, the provider
+//! of its issuer is looked up in the store, so a change applies on every node as soon as it is
+//! acknowledged.
 //!
-//! INVARIANT: a stored provider takes precedence over an `[[oidc]]` table with the same issuer. The
-//! command refuses a configured issuer, so such a table was added later, and must not replace the
-//! trust in another cluster.
+//! INVARIANT: a stored provider takes precedence over an `[[oidc]]` table of the configuration with
+//! the same issuer. The command refuses an issuer that is configured, so such a table was added
+//! later. Two Kubernetes clusters can have the same issuer, and a table for one of them must not
+//! replace the trust in the other.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -28,7 +30,7 @@ pub struct ListedProvider {
     pub issuer: String,
     /// The client IDs that its tokens may be issued to.
     pub audiences: Vec<String>,
-    /// Whether it is an `[[oidc]]` table.
+    /// Whether it comes from an `[[oidc]]` table of the configuration, and not from the store.
     pub is_configured: bool,
     /// Whether the server fetches its keys.
     pub is_fetched: bool,
@@ -39,24 +41,28 @@ pub struct ListedProvider {
 /// The parsed form of the records that this node has used.
 #[derive(Default)]
 struct Loaded {
-    /// Where the tasks that fetch keys run. Absent until the server's jobs start.
+    /// The server and the runtime for the tasks that fetch keys. Absent until the server's jobs
+    /// start.
     owner: OnceLock<(Weak<Core>, Handle)>,
     by_issuer: Mutex<BTreeMap<String, (Origin, Arc<Providers>)>>,
-    /// After a promotion, the providers of the former standby, until their successors start.
+    /// After a promotion, the providers that this server had as a standby. They are kept until
+    /// [`start`] has passed their keys on to the new providers.
     predecessors: Mutex<Vec<Arc<Discovery>>>,
 }
 
 /// The stored state from which a provider was loaded.
 struct Origin {
     record: AddedProviderRecord,
-    /// When its sessions were last ended. If that has happened again, for example by a removal that
-    /// this node has not noticed, the fetched keys may have leaked.
+    /// When the provider's sessions were last ended. If they have been ended again since, for
+    /// example by a removal of the provider that this node has not noticed, the fetched keys may
+    /// have leaked, and the provider is loaded anew.
     ended: Option<Millis>,
 }
 
 /// Starts to fetch the keys of the configured and the stored providers.
 pub async fn start(core: &Arc<Core>) -> Result<(), Failure> {
-    // After a failure the sets stay unused, so fetching begins in any case.
+    // Fetching begins even if this fails, because outdated key sets that remain in the store are
+    // never used.
     let deleted = provider_keys::delete_outdated(core).await;
     let (runtime, loaded) = (Handle::current(), core.extensions.get::<Loaded>());
     for discovery in core.settings.identity_providers.load().discoveries() {
@@ -70,7 +76,8 @@ pub async fn start(core: &Arc<Core>) -> Result<(), Failure> {
         );
     }
     loaded.owner.get_or_init(|| (Arc::downgrade(core), runtime));
-    // An earlier token may have loaded a provider without a task.
+    // A token that arrived before now may have loaded a provider that has no task to fetch its
+    // keys. Load all providers again.
     locked(&loaded.by_issuer).clear();
     if let Err(failure) = core.added_providers() {
         tracing::warn!(%failure, "cannot read the stored identity providers");
@@ -79,8 +86,8 @@ pub async fn start(core: &Arc<Core>) -> Result<(), Failure> {
     deleted
 }
 
-/// Lets a standby load the providers that the main site has added, and drop the keys that it has
-/// seen withdrawn. Call it after the journal has brought changes.
+/// Lets a standby load the providers that the main site has added, and drop the keys whose
+/// withdrawal the main site has stored. Call it after the journal has brought changes.
 pub fn follow_main_site(standby: &Core) {
     for discovery in discoveries(standby) {
         provider_keys::follow_main_site(standby, &discovery);
@@ -214,7 +221,8 @@ impl Loaded {
 
     fn parse(&self, core: &Core, record: AddedProviderRecord) -> Result<Arc<Providers>, Failure> {
         let source = Source::Provider(host_of(&record.issuer));
-        // A damaged record refuses the provider's sessions by itself.
+        // Damage can be ignored here, because a damaged record of ended sessions already causes the
+        // provider's sessions to be refused.
         let ended = skip_damage(ended_sessions::last_mark(&core.records, source))?.flatten();
         let mut by_issuer = locked(&self.by_issuer);
         if let Some((known, providers)) = by_issuer.get(&record.issuer)
@@ -250,7 +258,7 @@ fn is_in_use(core: &Core, discovery: &Arc<Discovery>) -> bool {
         Ok(found) => {
             found.is_some_and(|it| it.discoveries().any(|own| Arc::ptr_eq(own, discovery)))
         }
-        // The store may be readable again before the next round.
+        // Keep the provider, because the store may be readable again before the next round.
         Err(_) => true,
     }
 }

@@ -1,5 +1,6 @@
-//! A full store refuses the calls that cancel a deletion. No scheduled deletion therefore begins
-//! while the store is full, or within a day after it.
+//! Postpones deletions because of a full store. A full store refuses the calls that cancel a
+//! deletion. No scheduled deletion therefore begins while the store is full, or during a *grace
+//! period* of one day after it has room again.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -24,11 +25,11 @@ const GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
-    /// There is no file.
+    /// No grace period is running. There is no file.
     Normal,
-    /// The file is empty, so that it needs no free block.
+    /// The store is full. The file is empty, so that it needs no free block.
     Full,
-    /// The file has one line: the end of the grace period, in milliseconds of domain time.
+    /// A grace period is running. The file has one line: its end, in milliseconds of domain time.
     Until(UnixMillis),
 }
 
@@ -63,8 +64,10 @@ impl DeletionGrace {
             _ if is_full => Phase::Full,
             Phase::Full => Phase::Until(latest),
             Phase::Until(end) if end <= now => Phase::Normal,
-            // The end was computed from a wall clock that was far ahead. If instead the current
-            // clock is more than a day behind, its correction holds domain time for a day.
+            // The end is more than a day later than that of a new period, so it was computed from a
+            // system clock that was far ahead. Restart the period. That is also safe if instead the
+            // clock is now more than a day behind: after its correction, domain time takes a day to
+            // follow the jump, so deletions still wait that long.
             Phase::Until(end) if end > latest.plus(GRACE) => Phase::Until(latest),
             unchanged => unchanged,
         };
@@ -102,8 +105,8 @@ impl DeletionGrace {
             draft.replace()
         };
         replace().or_else(|error| match phase {
-            // A full disk may refuse even an empty draft, and an earlier end must not stay in force.
-            // Emptying the file is atomic too.
+            // A full disk may refuse even an empty draft, but the end of an earlier period must not
+            // stay in the file. So empty the file in place, which is atomic too.
             Phase::Full if self.file.exists() => File::options()
                 .write(true)
                 .truncate(true)
@@ -126,12 +129,14 @@ impl Core {
     }
 
     fn update_deletion_grace(&self, is_full: bool) -> Option<UnixMillis> {
-        // Domain time lags after a restart, because a full store could not record it.
+        // The period starts from the later of domain time and the system clock. Domain time alone
+        // could lag after a restart, because a full store could not record it.
         let (now, start) = (self.deletion_time(), self.later_time());
         self.deletion_grace.observe(is_full, now, start)
     }
 
-    /// Returns the later date of a deletion that is due at `deadline`, if a full store postpones it.
+    /// Returns the date to which a full store postpones a deletion that is due at `deadline`: the
+    /// end of the grace period. Returns `None` if no period is running, or the deletion has begun.
     pub fn extended_deadline(&self, deadline: Millis) -> Option<Millis> {
         let end = self.observe_deletion_grace().map(Millis::from);
         end.filter(|_| deadline != Millis::DELETION_BEGUN)

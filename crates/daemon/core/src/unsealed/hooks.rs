@@ -19,7 +19,8 @@ use crate::usage::quotas::Quotas;
 
 /// The behaviour that only a development server has.
 pub trait Hooks: Any + Send + Sync {
-    /// Returns the earliest initial domain time, if that is ahead of the real clock.
+    /// Returns the domain time at which the server starts at the earliest, if that is ahead of the
+    /// real clock.
     fn start(&self) -> Option<UnixMillis>;
 
     /// Returns the quotas in force.

@@ -1,9 +1,11 @@
-//! Refreshes the keys of identity providers on every node, and stores the last usable ones. Stored
-//! keys are used only after a fetch has failed, because a backup may hold withdrawn ones. Keys that no
-//! fetch has confirmed for [`AGE_MAX`] are not used at all.
+//! Refreshes the signing keys of identity providers on every node, and stores the last usable *set*
+//! of keys of each provider. A stored set is used only after a fetch has failed, because a store
+//! that comes from a backup may hold keys that the provider has withdrawn. Keys that no fetch has
+//! confirmed for [`AGE_MAX`] are not used at all.
 //!
-//! INVARIANT: a data folder whose server has fetched keys as a standby never uses the sets that the
-//! journal brought, because it could store no withdrawal. Its promotion deletes them.
+//! INVARIANT: a server that has fetched keys as a standby never uses the sets that the journal
+//! brought into its data folder. A standby cannot change its store, so it may have seen a key
+//! withdrawn that those sets still have. Its promotion deletes them.
 
 use std::io;
 use std::path::Path;
@@ -27,8 +29,8 @@ use crate::storage::repository::Changes;
 pub const JOB: &str = "the stored keys of identity providers";
 /// While this file is in the data folder, the stored sets may have keys that the server saw withdrawn.
 const MARKER_FILE: &str = "provider-keys-outdated";
-/// Long enough for an outage over a weekend. An attacker who can block the fetch can use a
-/// withdrawn key for this long.
+/// How long keys stay usable without a successful fetch. It is long enough for an outage over a
+/// weekend. An attacker who can block the fetch can use a withdrawn key for this long.
 const AGE_MAX: Duration = Duration::from_hours(72);
 /// How often the stored time of an unchanged set is renewed.
 const RENEWAL_INTERVAL: Duration = Duration::from_hours(6);
@@ -43,7 +45,8 @@ type Saved = Result<(Expect, Option<OidcKeySetRecord>), Failure>;
 type IsInUse = fn(&Core, &Arc<Discovery>) -> bool;
 
 pub(super) struct Refresher {
-    /// Not held during a fetch, so that a slow provider cannot delay sealing.
+    /// A weak reference, which is not upgraded during a fetch, so that a slow provider cannot delay
+    /// sealing.
     core: Weak<Core>,
     discovery: Arc<Discovery>,
     is_in_use: IsInUse,
@@ -51,7 +54,7 @@ pub(super) struct Refresher {
     /// The version of the stored set before the last successful fetch. That set must not be used
     /// again.
     superseded: Expect,
-    /// When the present keys were last fetched, or else when a fetch first failed.
+    /// When the present keys were last fetched or, if that is unknown, when a fetch first failed.
     confirmed: Option<UnixMillis>,
 }
 
@@ -102,8 +105,9 @@ fn marker_failed(error: io::Error) -> Failure {
 }
 
 impl Refresher {
-    /// Starts a task that ends after `core` is closed, or once the provider is not in use. Until its
-    /// first fetch, the provider has only the keys of `predecessor`.
+    /// Starts a task that ends after `core` is closed, or once the provider is not in use. Until
+    /// its first fetch, the provider has only the keys of `predecessor`: the same provider from
+    /// before this standby was promoted.
     pub(super) fn start(
         core: Weak<Core>,
         discovery: &Arc<Discovery>,
@@ -112,7 +116,8 @@ impl Refresher {
         runtime: &Handle,
     ) {
         discovery.reset(predecessor);
-        // Before the first fetch, which is newer than this set.
+        // Apply the main site's stored set now. The first fetch is newer than that set, so the set
+        // must not remove keys after that fetch.
         if let Some(core) = core.upgrade() {
             follow_main_site(&core, discovery);
         }
@@ -128,7 +133,8 @@ impl Refresher {
     }
 
     async fn run(mut self) {
-        // Read before the fetch, so that a slow node cannot overwrite another's newer keys.
+        // The stored set is read before the fetch, and the commit expects its version. A slow node
+        // therefore cannot overwrite newer keys that another node has stored meanwhile.
         while let Some(saved) = self.read() {
             let (start, interval) = (Instant::now(), self.discovery.options.interval);
             self.discovery.probe_reviews();
@@ -145,7 +151,8 @@ impl Refresher {
         (self.is_in_use)(&core, &self.discovery).then(|| core.records.read_replaceable(&self.name))
     }
 
-    /// Returns the pause before a retry, unless the keys were fetched and stored.
+    /// Fetches and stores the keys once. Returns `None` on success, and otherwise the pause before
+    /// a retry.
     async fn round(&mut self, saved: Saved) -> Option<Duration> {
         let _running = self.discovery.start_round().await;
         let set = match self.fetch().await {
@@ -170,7 +177,8 @@ impl Refresher {
         match outcome {
             Ok(()) => None,
             Err(Failure::Conflict) => {
-                // The other node's keys may be the older ones. The next fetch decides.
+                // Another node has stored a set meanwhile. It may be older than the keys that this
+                // node has just fetched, so do not fall back to it. The next fetch decides.
                 if let Some(Ok((version, _))) = self.read() {
                     self.superseded = version;
                 }
@@ -180,9 +188,10 @@ impl Refresher {
         }
     }
 
-    /// Fetches the keys. A node that has not caught up serves no requests, and its store may have
-    /// missed a withdrawal. It therefore retries instead of failing, at the latest when it has
-    /// caught up.
+    /// Fetches the keys. On a node that has not caught up with its cluster, a failed fetch is
+    /// retried instead of returned, at the latest when the node has caught up. Returning the
+    /// failure would make the node use its stored set, which may lack a withdrawal. The wait harms
+    /// nobody, because such a node serves no requests.
     async fn fetch(&self) -> Result<String, String> {
         let is_behind = || self.core.upgrade().is_some_and(|core| !core.is_current());
         loop {
@@ -239,7 +248,8 @@ impl Refresher {
         if is_stored || core.records.following().is_some() {
             return Ok(());
         }
-        // A withdrawal ends access, so it may use the reserve of a full store.
+        // The new set may withdraw a key, which ends access, so the commit may use the reserve of a
+        // full store.
         let changes = Changes::default().using_reserve().put(
             self.name.clone(),
             expect,

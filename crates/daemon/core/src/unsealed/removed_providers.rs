@@ -1,7 +1,8 @@
 //! Ends the sessions of the identity providers whose `[[oidc]]` tables were removed.
 //!
-//! Each node compares its configuration with its own former one. The last node that restarts without
-//! a table thus ends all its sessions, and a node that does not have a new table yet ends none.
+//! Each node compares its configuration with its own former configuration. When the last node has
+//! restarted without a provider's table, all sessions of that provider are thus ended. A node that
+//! does not have a newly added table yet ends no sessions.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,11 +20,13 @@ use crate::storage::repository::Changes;
 /// The name of the job in logs and health conditions.
 pub const JOB: &str = "the sessions of removed identity providers";
 
-/// Whether the store has this node's present list, which only a restart changes.
+/// Whether the store has this node's present list of configured providers. Only a restart changes
+/// that list.
 #[derive(Default)]
 struct IsRecorded(AtomicBool);
 
-/// Stores the list of this node's providers, and ends the sessions of those that have left it.
+/// Stores the list of this node's configured providers, and ends the sessions of the providers that
+/// are no longer in it.
 pub async fn end_sessions(core: &Core) -> Result<(), Failure> {
     let is_recorded = core.extensions.get::<IsRecorded>();
     if is_recorded.0.load(Ordering::Relaxed)
@@ -33,7 +36,9 @@ pub async fn end_sessions(core: &Core) -> Result<(), Failure> {
     {
         return Ok(());
     }
-    // This table is bookkeeping, so the list alone is no change that a takeover would protect.
+    // The list is kept in a table that the journal treats as bookkeeping. A server that compares
+    // its store with the journal before a takeover thus does not count a write of the list alone as
+    // a change that it must preserve.
     let node = core.nodes().map_or("", |nodes| nodes.name());
     let name = Name::new(
         Table::OidcKeySets,
@@ -48,7 +53,8 @@ pub async fn end_sessions(core: &Core) -> Result<(), Failure> {
     if issuers != before {
         let mut ends = Vec::new();
         for issuer in before.difference(&issuers) {
-            // A stored provider takes precedence over a table, so its sessions remain valid.
+            // A stored provider takes precedence over an `[[oidc]]` table, so its sessions remain
+            // valid when the table is removed.
             if !matches!(core.records.added_provider(issuer), Ok(Some(_))) {
                 ends.push(End::all(Source::Provider(host_of(issuer))));
             }
@@ -60,7 +66,7 @@ pub async fn end_sessions(core: &Core) -> Result<(), Failure> {
             changes = ended_sessions::stage(core, changes.using_reserve(), &ends)?;
         }
         match core.records.commit_from_any_node(changes).await {
-            // Another source has ended meanwhile. The next round tries again.
+            // Another commit has ended sessions meanwhile. The next round tries again.
             Err(Failure::Conflict) => return Ok(()),
             result => result?,
         }

@@ -25,12 +25,14 @@ use crate::usage::credentials::CredentialUsageRecord;
 use crate::usage::secret_reads::{Days, SecretReads};
 pub(crate) use halt::register;
 
-/// The most standbys that the store lists. Beyond that, it forgets the oldest former one.
+/// The most standbys that the store lists. To list a further standby, it forgets the oldest standby
+/// that no longer serves.
 const STANDBYS_MAX: usize = 256;
 /// A key or credential that was used within this time counts as in use, so a missing report from a
 /// standby cannot make it appear unused.
 const RECENT_USE: Duration = Duration::from_secs(24 * 60 * 60);
-/// A copy of the list in the data folder, for searches of the audit log that run without the store.
+/// The file in the data folder with a copy of the list of standbys, for searches of the audit log
+/// that run without the store.
 const LIST_FILE: &str = "serving-standbys";
 const LIST_BYTES_MAX: u64 = 1 << 20;
 
@@ -66,7 +68,7 @@ impl UseReport {
         }
     }
 
-    /// Returns whether something was used that the last report did not name.
+    /// Returns whether a key, credential or secret was used that the last report did not name.
     pub fn has_news(core: &Core) -> bool {
         core.last_uses.has_added()
             || core.signers.uses.has_added()
@@ -100,7 +102,8 @@ impl Core {
         Ok(standbys)
     }
 
-    /// Returns those that may have uses which they have not reported.
+    /// Returns the other standbys that have not reported for a while, and so may have uses that the
+    /// main site does not know.
     pub fn silent_standbys(&self) -> Result<Vec<ServingStandby>, Failure> {
         let (mut standbys, now) = (self.other_standbys()?, self.env.clock.now());
         standbys.retain(|standby| standby.is_silent(now));
@@ -123,7 +126,8 @@ impl Core {
         ))
     }
 
-    /// Returns whether something whose last use is `known` could wrongly look unused.
+    /// Returns whether a key, credential or secret whose last known use is `known` could wrongly
+    /// look unused, because a standby has not reported.
     pub fn may_lack_use(&self, known: Option<Millis>) -> Result<bool, Failure> {
         let is_recent =
             known.is_some_and(|time| self.env.clock.now().since(time.into()) < RECENT_USE);
@@ -142,11 +146,15 @@ impl Core {
             for (number, report) in reports {
                 has_admitted |= enter(standbys, *number, report, now);
             }
-            // This server was that standby until its promotion.
+            // A standby with this server's own ID is this server before its promotion, and no
+            // longer serves as a standby.
             for standby in standbys.iter_mut().filter(|standby| standby.id == own) {
                 standby.until.get_or_insert(now);
             }
-            // INVARIANT: checked after the list was read. `seal` ends leading before it halts.
+            // Let halted standbys serve again, because the main site serves again.
+            // INVARIANT: `may` is checked after the list was read. `strongroom seal` forbids
+            // leading before it halts the standbys, so this never clears a halt that it has just
+            // stored.
             if self.may(Activity::Lead) {
                 for standby in standbys {
                     has_admitted |= standby.halted.take().is_some();
@@ -174,7 +182,8 @@ impl Core {
     /// Updates the list that [`listed_in`] reads. Blocks.
     pub fn publish_standbys(&self, data: &Path) -> Result<(), Failure> {
         let mut standbys = self.other_standbys()?;
-        // These change every minute, and no search needs them.
+        // The report number and its time change every minute, and no search needs them. Resetting
+        // them avoids rewriting the file each time.
         for standby in &mut standbys {
             (standby.report, standby.heard) = (0, standby.since);
         }
@@ -238,10 +247,11 @@ pub fn listed_in(data: &Path) -> io::Result<Vec<ServingStandby>> {
     Ok(record.map_err(damaged)?.0)
 }
 
-/// Notes the report `number`, and returns whether its standby was not listed as serving.
+/// Notes the report `number`, and returns whether that newly lists its standby as serving.
 fn enter(standbys: &mut Vec<ServingStandby>, number: u64, report: &UseReport, now: Millis) -> bool {
     if let Some(known) = standbys.iter_mut().find(|it| it.id == report.id) {
-        // Each start of the main server reads the last report again.
+        // Ignore a report that is already noted. The main server reads the last report again at
+        // each start.
         if number <= known.report {
             return false;
         }

@@ -8,7 +8,8 @@ use crate::audit::server_events::{encoded, of_server};
 use crate::failure::Failure;
 
 impl Core {
-    /// Commits the marker of `version` with its audit record. Older programs then refuse the store.
+    /// Commits the record that marks the store as having `version`, with its audit record. Older
+    /// programs then refuse the store.
     pub async fn raise_version(&self, version: StoreVersion) -> Result<(), Failure> {
         let (from, to) = (self.records.version()?.to_string(), version.to_string());
         let event = Record {

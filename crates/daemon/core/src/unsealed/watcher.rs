@@ -8,10 +8,11 @@ use crate::failure::Failure;
 use crate::storage::repository::Changes;
 use crate::unsealed::Core;
 
-/// Turns audit records into notifications. It runs in every call, and must not fail one.
+/// Turns audit records into notifications. It runs in every call, and must never make a call fail.
 pub trait AuditWatcher: Send + Sync {
-    /// Adds the notifications of a call's encoded `record` to the commit of its change. The
-    /// record lacks the call's `parameters` if they are too large.
+    /// Adds the notifications of a call's encoded `record` to `changes`, the commit of the call's
+    /// change. `parameters` are passed separately, because the record omits them if they are too
+    /// large.
     fn stage<'w>(
         &'w self,
         core: &'w Core,
@@ -30,8 +31,8 @@ pub trait AuditWatcher: Send + Sync {
 /// The collected notifications that a flush stores.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Flush {
-    /// All but the summaries that are still growing.
+    /// All except the summaries to which further events can still be added.
     Due,
-    /// All, because the server stops.
+    /// All, because the server is stopping.
     All,
 }

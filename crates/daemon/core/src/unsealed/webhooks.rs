@@ -1,5 +1,5 @@
-//! The webhooks of the configuration, which receive alarms, conditions and events. A caller names
-//! one by its topic ARN and never supplies an address. Redirects are not followed.
+//! The webhooks of the configuration, which receive alarms, health conditions and events. A caller
+//! names a webhook by its topic ARN and never supplies an address. Redirects are not followed.
 
 mod formats;
 mod heartbeat;
@@ -43,14 +43,14 @@ pub struct WebhookOptions {
     pub token: Option<Secret<Vec<u8>>>,
     /// The form of the request body.
     pub format: WebhookFormat,
-    /// Takes the place of `format`.
+    /// A template for the request body. If present, it is used instead of `format`.
     pub template: Option<Box<dyn BodyTemplate>>,
 }
 
 /// The destination of a webhook.
 pub enum Receiver {
-    /// The scheme, host and port, and the path and query. Those can contain a secret, and are never
-    /// logged.
+    /// The scheme, host and port, and the path and query. The path and query can contain a secret,
+    /// and are never logged.
     Http(Endpoint, PathAndQuery),
     /// A mail server.
     Mail(Box<dyn Mailer>),
@@ -88,7 +88,7 @@ struct Webhook {
 /// A failed attempt.
 pub struct Refusal {
     pub error: DeliveryError,
-    /// Only the log may show it.
+    /// The detailed cause. It may reveal the address, so only the server's log may show it.
     pub cause: String,
     /// The receiver's `Retry-After`.
     pub retry_after: Option<String>,
@@ -101,7 +101,7 @@ pub enum DeliveryError {
     NotConfigured,
     NoResponse,
     Status(StatusCode),
-    /// A mail server has no TLS, or none with a trusted certificate.
+    /// A mail server offers no TLS, or its certificate is not trusted.
     MailInsecure,
     /// A mail server refused the login, the sender or the recipient with this code, or asked for a
     /// later attempt.
@@ -112,7 +112,7 @@ pub enum DeliveryError {
 
 impl DeliveryError {
     /// Returns whether the webhook rejected the message itself, so that a retry would only delay
-    /// the following ones.
+    /// the following messages.
     pub fn is_final(self) -> bool {
         matches!(self, Self::Status(status) if [400, 413, 422].contains(&status.as_u16()))
             || matches!(self, Self::MailRejected(_))
@@ -166,7 +166,8 @@ impl Webhooks {
         Ok(())
     }
 
-    /// Sets the ID of the sending site, once. It is unknown until the data folder is open.
+    /// Sets the ID by which templates name the site that sends the notifications. It is unknown
+    /// until the data folder is open. Only the first call has an effect.
     pub fn set_site(&self, site: &str) {
         self.site.get_or_init(|| site.to_owned());
     }
@@ -187,8 +188,10 @@ impl Webhooks {
         self.by_topic.get(topic).map(|webhook| webhook.account)
     }
 
-    /// Returns whether the receiver's pause began recently. An attempt would then send nothing, and
-    /// count the same failure twice. A longer pause counts as a failure of its own.
+    /// Returns whether the webhook is paused after a failure, and that pause began recently. The
+    /// caller should then skip its attempt, which would send nothing and only count the same
+    /// failure again. Once the pause has lasted longer, this returns `false`, so that the next
+    /// attempt counts as a further failure.
     pub fn is_pausing(&self, topic: &str) -> bool {
         self.by_topic
             .get(topic)
@@ -243,7 +246,7 @@ impl Webhook {
         }
     }
 
-    /// The headers are those of SNS in every format.
+    /// Builds the HTTP request. It has the headers of SNS, whatever the format of its body.
     fn request(
         &self,
         (endpoint, target): (&Endpoint, &PathAndQuery),

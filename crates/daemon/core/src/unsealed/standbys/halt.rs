@@ -1,5 +1,6 @@
-//! Stops the serving standbys when an operator seals the main site with a hold. A load balancer would
-//! otherwise send them the calls that the operator wants to end.
+//! Stops the serving standbys when an operator seals the main site with `strongroom seal`. A load
+//! balancer would otherwise send them the calls that the operator wants to end. The *halt* is a
+//! mark in the stored list of standbys, which reaches them through the journal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +13,11 @@ use crate::nodes::Message;
 use crate::storage::records::standbys::ServingStandby;
 use crate::unsealed::Core;
 
-/// How long stopping the key process may be delayed to wait for the journal. Calls already fail
-/// meanwhile.
+/// How long sealing waits for the halt to reach the journal before it stops the key process. Calls
+/// already fail during that wait.
 const WAIT_MAX: Duration = Duration::from_secs(3);
-/// A commit can conflict only with a final round of the task that reads reports.
+/// How often the commit is tried. A few attempts are enough, because it can conflict only with a
+/// final round of the task that reads the standbys' reports.
 const ATTEMPTS_MAX: usize = 3;
 
 /// Asks the node that writes the journal to halt the standbys.

@@ -38,7 +38,7 @@ pub struct Notification {
     pub topic: String,
     /// When it was created.
     pub time: UnixMillis,
-    /// One line.
+    /// A summary in one line.
     pub subject: String,
     /// The content for people.
     pub text: String,

@@ -8,12 +8,13 @@ use strongroom_base::{Instant, UnixMillis};
 
 use super::DeliveryError;
 
-/// The pause after the first permanent rejection. It doubles with each further one.
+/// The pause after the first failure that is not temporary. It doubles with each further such
+/// failure.
 const REJECTION_MIN: Duration = Duration::from_secs(5);
 const REJECTION_MAX: Duration = Duration::from_secs(10 * 60);
 /// Keeps a mistaken `Retry-After` from silencing a webhook for days.
 const REQUESTED_MAX: Duration = Duration::from_secs(60 * 60);
-/// How long a pause does not count as a further failure.
+/// How long after the start of a pause the skipped attempts do not count as further failures.
 const RECENT: Duration = Duration::from_secs(60);
 const MONTHS: [&str; 12] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
@@ -21,11 +22,12 @@ const MONTHS: [&str; 12] = [
 
 #[derive(Default)]
 pub(super) struct Pause {
-    /// Its end, and the error that began it.
+    /// The end of the pause, and the error that began it.
     current: Option<(Instant, DeliveryError)>,
     /// The time of that error.
     start: Option<Instant>,
-    /// The pause after the latest permanent rejection, or zero after a success.
+    /// The length of the pause after the latest failure that was not temporary, or zero after a
+    /// success.
     backoff: Duration,
 }
 
@@ -48,26 +50,29 @@ impl Pause {
     }
 
     /// Records a failure. A temporary failure causes no pause, unless the receiver has `requested`
-    /// one.
+    /// a pause with `Retry-After`.
     pub(super) fn count_failure(
         &mut self,
         now: Instant,
         error: DeliveryError,
         requested: Option<Duration>,
     ) {
-        // INVARIANT: `check` returns no final error, which would abandon a message that was not sent.
+        // INVARIANT: a final error begins no pause. `check` would return that error for other
+        // messages, and their callers would abandon them although they were never sent.
         if error.is_final() {
             return;
         }
         let is_temporary = match error {
-            // A firewall returns 403 for the content of one message, which must not hold up the others.
+            // 403 counts as temporary, because a firewall can return it for the content of one
+            // message, and that must not hold up the other messages.
             DeliveryError::Status(status) => {
                 status.is_server_error()
                     || status == StatusCode::FORBIDDEN
                     || status == StatusCode::REQUEST_TIMEOUT
                     || status == StatusCode::TOO_MANY_REQUESTS && requested.is_some()
             }
-            // Mail servers block a sender who repeats a refused login or ignores greylisting.
+            // These failures cause a pause, because mail servers block a sender who repeats a
+            // refused login or ignores greylisting.
             DeliveryError::MailRefused(_) | DeliveryError::MailInsecure => false,
             _ => return,
         };
