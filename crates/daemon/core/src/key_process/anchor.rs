@@ -1,6 +1,12 @@
 //! The service's side of the rollback anchor. It reads the store and the anchor file, and asks the
 //! key process whether they match. A store that does not match is never opened, unless an operator
 //! accepts it.
+//!
+//! A *statement* is the key process's authenticated record of the store's *position*: the sequence
+//! number of its last commit, the *root hash* of all its rows, and an *epoch* that counts accepted
+//! rollbacks. The store holds its latest statement, and the anchor file holds the latest two in its
+//! two *slots*. These are unrelated to the slots that unseal the domain. See
+//! `docs/design/anchor.md`.
 
 mod file;
 mod link;
@@ -171,7 +177,8 @@ pub struct StoreAnchor {
     pub clock: Arc<dyn Clock>,
 }
 
-/// The measured state of the store, and the slots of the anchor file.
+/// The inputs of a comparison: the store's root hash and statement, and the slots of the anchor
+/// file.
 pub(crate) struct Findings {
     measured: Measured,
     slots: [Vec<u8>; 2],
@@ -242,8 +249,9 @@ impl StoreAnchor {
     /// Attaches the store to its anchor if they match. Otherwise nothing is changed.
     pub async fn attach(&self, client: &Client) -> Result<(), AnchorError> {
         match self.compare_and_attach(client).await {
-            // The store turned out to differ from the one that was compared. One retry is enough,
-            // because the store was read in finding that out.
+            // A large store is first compared by a saved list of its rows' hashes, and its rows
+            // have now turned out to differ from that list. One retry is enough, because the rows
+            // themselves were read in finding that out.
             Err(AnchorError::Store(StoreError::Unanchored)) => {
                 self.compare_and_attach(client).await
             }
@@ -262,8 +270,9 @@ impl StoreAnchor {
         }
     }
 
-    /// Lets the key process use the keys of a standby, which has no anchor: the statement in its store
-    /// stands in for one. Call it only if the journal vouches for the store.
+    /// Lets the key process use the keys of a standby. A standby has no anchor file, so the
+    /// statement in its store is presented in place of that file. Call it only if the journal
+    /// vouches for the store.
     pub async fn present_replayed(&self, client: &Client) -> Result<(), AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
         let mut findings = self.look(anchor).await?;
@@ -323,8 +332,8 @@ impl StoreAnchor {
     }
 
     /// Checks that the anchor file is writable and does not belong to another store, and creates an
-    /// empty one if there is none. The key process compares nothing, so it keeps working with a
-    /// replayed store.
+    /// empty anchor file if there is none. It does not ask the key process for a comparison, so a
+    /// key process that has passed [`Self::present_replayed`] keeps working.
     pub async fn prepare(&self, client: &Client) -> Result<(), AnchorError> {
         AnchorFile::open(&self.file).map_err(AnchorError::File)?;
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
@@ -334,7 +343,8 @@ impl StoreAnchor {
         }
     }
 
-    /// Durably writes `statement` to the store and to the anchor file, as their latest one.
+    /// Durably writes `statement` to the store and to the anchor file, as the latest statement of
+    /// both.
     pub async fn attach_anchor(&self, statement: Vec<u8>) -> Result<(), AnchorError> {
         let statement = read_statement(statement)?;
         let file = AnchorFile::open(&self.file).map_err(AnchorError::File)?;

@@ -1,5 +1,6 @@
-//! The client for one socket of the key process. Calls that are made in the same turn of the
-//! runtime are sent in one message, and a message of replies wakes the service once.
+//! The client for one socket of the key process. Calls that the runtime's tasks make before the
+//! sending task next runs are sent in one message, and a message with several replies wakes the
+//! service only once.
 
 use std::fmt;
 use std::io;
@@ -73,7 +74,8 @@ pub struct Client {
     shared: Arc<Shared>,
 }
 
-/// Fails all calls when it is dropped, which also covers a shutdown of the runtime.
+/// Fails all calls when it is dropped. The serving future owns it, so this also happens when the
+/// runtime shuts down.
 struct Serving(Arc<Shared>);
 
 impl Drop for Serving {
@@ -326,8 +328,8 @@ impl Shared {
         Ok(id)
     }
 
-    /// Sends and receives concurrently, so that a key process that is blocked on a reply is always
-    /// unblocked, however much there is to send.
+    /// Sends and receives concurrently. If it only sent until its queue was empty, the key process
+    /// could block on writing a reply and stop reading, and both sides would wait forever.
     async fn serve(&self, socket: &UnixDatagram, silence_max: Option<Duration>) {
         tokio::select! {
             // A random order would make the simulator's runs differ.
@@ -350,7 +352,8 @@ impl Shared {
         loop {
             self.outgoing.notified().await;
             if strongroom_workers::number() != 0 {
-                // Requests that have arrived in the meantime join this message.
+                // Yield first, so that the calls of requests that have arrived in the meantime join
+                // this message.
                 tokio::task::yield_now().await;
             }
             if self.flush(socket).await.is_err() {

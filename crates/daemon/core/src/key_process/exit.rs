@@ -12,7 +12,8 @@ use strongroom_key_protocol::launch::{
 };
 use tokio::process::Child;
 
-/// A process closes its sockets shortly before its exit status is available.
+/// How long to wait for the exit status, which becomes available only shortly after a process has
+/// closed its sockets.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 const STATUS_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -120,8 +121,8 @@ fn explain_code(code: i32, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     }
 }
 
-/// Reads the exit status of a child process through a weak reference, so that its owner can still
-/// drop it. The default value refers to no process.
+/// Reads the exit status of a child process through a weak reference, so that the child's owner can
+/// still drop the child. The default value refers to no process.
 #[derive(Clone, Default)]
 pub struct ExitWatch(Weak<Mutex<Child>>);
 

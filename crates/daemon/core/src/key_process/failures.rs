@@ -15,9 +15,9 @@ const CRASH_LOOP_WINDOW: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug, Default)]
 pub struct Failures {
     pub count: u64,
-    /// The cause and remedy of the most recent one.
+    /// The cause and remedy of the most recent failure.
     pub last: Option<String>,
-    /// The times of the most recent ones, newest first.
+    /// The times of the most recent failures, newest first.
     recent: [Option<Instant>; CRASH_LOOP_FAILURES],
 }
 

@@ -1,5 +1,6 @@
-//! Finds out why the children of this process get no secret memory. They inherit its kernel, its
-//! seccomp filters and its limits.
+//! Finds out why the children of this process get no *secret memory*: memory from memfd_secret(2),
+//! which even root cannot read. Probing this process is enough, because the children share its
+//! kernel and inherit its seccomp filters and limits.
 
 use std::io;
 use std::os::fd::{FromRawFd, OwnedFd, RawFd};
@@ -7,8 +8,9 @@ use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 use rustix::process::{Resource, getrlimit};
 use strongroom_key_protocol::launch::RAISE_LOCK_LIMIT;
 
-/// memfd_secret(2): the first version that has the call, and the first that enables it by default.
+/// The first version of Linux that has memfd_secret(2).
 const LINUX_SUPPORTED: (u32, u32) = (5, 14);
+/// The first version of Linux that enables memfd_secret(2) by default.
 const LINUX_ENABLED: (u32, u32) = (6, 5);
 const ALLOW_CALL: &str = "allow it in the unit's SystemCallFilter= or the container's seccomp \
     profile, and restart the server";
@@ -22,7 +24,7 @@ pub fn unavailability() -> Option<String> {
 
 /// Returns the cause and the remedy for a child whose keys are not all in secret memory.
 pub fn advice() -> String {
-    // A key process raises its limit to the maximum.
+    // The hard limit is the relevant one, because a key process raises its soft limit to it.
     unavailability().unwrap_or_else(|| match getrlimit(Resource::Memlock).maximum {
         Some(bytes) => format!(
             "the locked-memory limit of {} KiB is used up; {RAISE_LOCK_LIMIT}, and restart the \

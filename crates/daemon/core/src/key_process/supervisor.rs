@@ -48,7 +48,8 @@ pub struct KeyProcess {
     current: Arc<ArcSwapOption<Connections>>,
 }
 
-/// The connections to one key process: a shared one, and one for each worker.
+/// The connections to one key process: a shared connection, and a connection for each worker
+/// thread.
 pub struct Connections {
     first: Client,
     of_workers: Vec<Client>,
@@ -131,8 +132,9 @@ pub trait KeyProcesses: Send + Sync {
     /// and `sockets`. It exits when our ends close.
     fn launch(&self, sockets: usize) -> Result<Launched, StartError>;
 
-    /// Starts an HSM, to which applications connect through `listener`. It has two further sockets:
-    /// it answers commands on the first, and sends the data that it needs stored on the second.
+    /// Starts an HSM, to which applications connect through `listener`. The HSM has two further
+    /// sockets: it answers commands on the first, and sends the data that the service must store
+    /// for it on the second.
     fn launch_hsm(&self, _listener: BorrowedFd<'_>) -> Result<Launched, StartError> {
         Err(io::ErrorKind::Unsupported.into())
     }
@@ -146,8 +148,8 @@ pub struct Launched {
     pub exit: ExitWatch,
     /// Our end of the first of its sockets.
     pub socket: OwnedFd,
-    /// Our ends of the other sockets. If the process lacks room for some, they are closed by the
-    /// time it answers its first command.
+    /// Our ends of the other sockets. If the process lacks room for some of these sockets, it has
+    /// closed them by the time it answers its first command.
     pub more: Vec<OwnedFd>,
 }
 
@@ -178,8 +180,8 @@ impl From<Started> for Launched {
 }
 
 impl Program {
-    /// Returns the running executable, even if its file has been replaced since. Both processes
-    /// must use the same protocol.
+    /// Returns the running executable, even if its file has been replaced since the start. A child
+    /// from a replaced file might not speak the same protocol as the service.
     pub fn itself() -> Self {
         Self::at("/proc/self/exe".into())
     }
@@ -192,7 +194,8 @@ impl Program {
         }
     }
 
-    /// Sets whether its key processes and HSMs may keep keys outside secret memory.
+    /// Sets whether its key processes and HSMs may keep keys outside [secret
+    /// memory](super::secret_memory).
     #[must_use]
     pub fn with_secret_memory(self, secret_memory: SecretMemory) -> Self {
         Self {
@@ -242,7 +245,8 @@ impl Program {
                 // requests in progress can finish first.
                 .process_group(0)
                 .stdin(Stdio::from(theirs))
-                // The child closes its standard output unused. /dev/null may not exist.
+                // The child closes its standard output without using it. It gets standard error
+                // instead of /dev/null, which may not exist.
                 .stdout(Stdio::from(io::stderr()))
                 .stderr(Stdio::inherit())
         })?;

@@ -1,5 +1,5 @@
-//! The pending calls of one connection. Each occupies a reusable slot, so that a call allocates no
-//! memory of its own.
+//! The pending calls of one connection. Each occupies a reusable slot of a table, so that a call
+//! allocates no memory of its own.
 
 use std::task::{Context, Poll, Waker};
 

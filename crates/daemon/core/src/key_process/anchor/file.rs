@@ -1,6 +1,6 @@
-//! The anchor file: two slots of 4096 bytes that are written alternately, each with a zero-padded
-//! statement. An acknowledged statement is never overwritten until the other slot holds a later
-//! one.
+//! The anchor file: two slots of 4096 bytes that are written alternately. Each holds a zero-padded
+//! [`Statement`], the key process's authenticated record of the store's state. An acknowledged
+//! statement is never overwritten until the other slot holds a later statement.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};

@@ -1,6 +1,6 @@
-//! The [`Anchor`] of a storage engine. It gets statements from the current key process and writes
-//! them to the anchor file. It runs on the store's writer thread, and never waits indefinitely for
-//! the key process.
+//! The [`Anchor`] of a storage engine. For each commit it gets a [`Statement`], an authenticated
+//! record of the store's new state, from the current key process, and writes it to the anchor file.
+//! It runs on the store's writer thread, and never waits indefinitely for the key process.
 
 use std::io;
 use std::pin::pin;
@@ -17,8 +17,8 @@ use super::file::AnchorFile;
 use super::read_statement;
 use crate::key_process::{CallError, KeyProcess};
 
-/// A statement takes a fraction of a millisecond, so a key process that takes this long is stopped
-/// or gone.
+/// Issuing a statement takes a fraction of a millisecond, so a key process that takes this long is
+/// stopped or gone.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 
 pub(super) struct Link {
@@ -60,7 +60,7 @@ impl Wake for Unpark {
 }
 
 /// Blocks on `future`, and returns `None` after [`ANSWER_TIME_MAX`]. It must not be called on a
-/// runtime's thread, and uses no runtime, because that may shut down meanwhile.
+/// runtime's thread. It uses no runtime itself, because a runtime may shut down during the wait.
 fn wait_for<F: Future>(future: F, clock: &dyn Clock) -> Option<F::Output> {
     let mut future = pin!(future);
     let waker = Waker::from(Arc::new(Unpark(std::thread::current())));

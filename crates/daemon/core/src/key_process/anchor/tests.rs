@@ -1,4 +1,4 @@
-//! A key process that has too much to do.
+//! Advancing the anchor while the key process is overloaded or gone.
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_base::Env;
@@ -6,12 +6,13 @@ use strongroom_store::{Anchor, Root};
 
 use super::*;
 
-/// Whoever waits its turn is told to come again, not that something broke.
+/// An overloaded key process gives `Busy`, which asks the caller to retry, instead of an error that
+/// reports a failure.
 #[tokio::test]
 async fn a_key_process_that_has_too_much_to_do_is_busy() {
     let folder = tempfile::tempdir().unwrap();
     let env = Env::system();
-    // Nobody serves the socket: calls wait.
+    // Nothing reads the other end of the socket, so all calls keep waiting.
     let pair = socketpair(
         AddressFamily::UNIX,
         SocketType::SEQPACKET,

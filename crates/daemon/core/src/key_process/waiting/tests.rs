@@ -38,7 +38,7 @@ fn each_call_gets_its_own_reply() {
     assert_eq!(waiting.count(), 0);
     assert_eq!(poll(&mut waiting, first), Poll::Ready(Some(1)));
     assert_eq!(poll(&mut waiting, second), Poll::Ready(Some(2)));
-    // Taken once.
+    // A reply can be taken only once.
     assert_eq!(poll(&mut waiting, first), Poll::Ready(None));
 }
 
@@ -63,7 +63,7 @@ fn a_late_reply_reaches_nobody() {
     let mut waiting = Waiting::default();
     let left = waiting.begin(Instant::now()).unwrap();
     assert!(waiting.leave(left).is_none());
-    // In the same place.
+    // The next call reuses the slot of the call that has left.
     let next = waiting.begin(Instant::now()).unwrap();
     assert!(waiting.answer(left, reply(1)).is_none());
     assert_eq!(poll(&mut waiting, next), Poll::Pending);

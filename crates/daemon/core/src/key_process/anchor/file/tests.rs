@@ -99,8 +99,9 @@ fn an_anchor_in_use_is_not_replaced() {
     assert_eq!(ages(&path), [Some((0, 0)), Some((0, 1))]);
 }
 
-/// Damage, or the anchor of another domain: else every statement would be written over the one before, and a write cut
-/// short would leave none.
+/// Such a slot is damaged, or belongs to another domain. If it were kept, every statement would
+/// overwrite the previous statement in the other slot, and a torn write would leave no valid
+/// statement.
 #[test]
 fn a_slot_that_claims_to_be_newer_than_what_is_published_goes_first() {
     let folder = tempfile::tempdir().unwrap();
@@ -124,7 +125,7 @@ fn a_slot_that_claims_to_be_newer_than_what_is_published_goes_first() {
     }
 }
 
-/// As when the configuration names a file by mistake.
+/// This happens when the configuration names an unrelated file by mistake.
 #[test]
 fn what_is_no_anchor_is_left_alone() {
     let folder = tempfile::tempdir().unwrap();
