@@ -51,7 +51,8 @@ pub trait Operation: Sized + Send + Sync + 'static {
     /// The reply.
     type Output: Shape;
 
-    /// Returns what the caller needs permission for. An empty list stands for [`Target::Account`].
+    /// Returns the resources for which the caller needs permission. An empty list stands for
+    /// [`Target::Account`].
     fn targets(input: &Self::Input) -> Vec<Target<'_>>;
 
     /// Adds the input's condition keys for the target at `index`. The keys of the caller, the
@@ -79,14 +80,15 @@ pub trait Operation: Sized + Send + Sync + 'static {
     ) -> impl Future<Output = Result<Self::Output, Failure>> + Send;
 }
 
-/// A resource that an operation acts on, as its input names it. The n-th target needs the n-th
-/// action of the operation's row, or the last action if there are fewer.
+/// A resource that an operation acts on, as its input names it. The operation's row in its
+/// service's [`table!`](crate::table) lists actions. The n-th target needs the n-th action, or the
+/// last action if the row has fewer than n.
 pub enum Target<'i> {
     /// The caller's account, in the Region where something is created or listed. Only identity
     /// policies apply.
     Account,
-    /// The caller's account, for an action without a resource, whose denial names none. Only
-    /// identity policies apply.
+    /// The caller's account, for an action that has no resource. Unlike with [`Target::Account`],
+    /// the denial message does not name the resource `*`. Only identity policies apply.
     AccountUnnamed,
     /// The caller's account in another Region, where a replica of the first target will be created.
     /// Only identity policies apply.
@@ -94,8 +96,8 @@ pub enum Target<'i> {
         /// The Region, as the client wrote it.
         region: &'i str,
     },
-    /// A key that will be created, for further actions that the same request applies to it. Only
-    /// identity policies apply.
+    /// A key that will be created, as the target of an additional action of the same request, such
+    /// as tagging it. Only identity policies apply.
     NewKey {
         /// The Region of a replica, as the client wrote it.
         region: Option<&'i str>,
@@ -143,7 +145,8 @@ pub enum Target<'i> {
         /// The name.
         name: &'i str,
     },
-    /// A grant to retire. Its own terms name who may do so, and the key policy does not apply.
+    /// A grant to retire. The grant itself names the principals that may retire it, and the key
+    /// policy does not apply.
     Grant {
         /// Its key, which must be named by ARN.
         key_arn: &'i str,
@@ -298,7 +301,8 @@ pub fn authorize<'r, O: Operation>(
     })
 }
 
-/// Authorizes a call again, with the type of its operation erased.
+/// A function that authorizes a call again. It hides the type of the operation, so that the code
+/// that takes it need not be generic.
 pub(crate) type AccessCheck<'a> = &'a (dyn Fn() -> Result<(), Failure> + Sync);
 
 /// The body of [`authorize`], which is not generic so that it is compiled once.
@@ -310,7 +314,8 @@ fn authorize_targets<'r>(
 ) -> Result<Vec<Resource>, Failure> {
     grants::require_tokens(call, model)?;
     let requester = Requester::of_call(call)?;
-    // INVARIANT: an `Authorized` rests on at least one decision, even for an empty list in the input.
+    // INVARIANT: an `Authorized` rests on at least one decision. If the input holds an empty list
+    // of resources, there are no targets, so the account is authorized instead.
     let targets = match targets {
         [] => &[Target::Account],
         named => named,
@@ -424,8 +429,8 @@ impl<'r> TargetCheck<'r, '_> {
         }
     }
 
-    /// Parses a key reference. An ARN with an invalid account ID is denied like that of another
-    /// account.
+    /// Parses a key reference. An ARN with an invalid account ID gets the same denial as the ARN of
+    /// another account's key.
     fn reference(&self, text: &str, naming: Naming) -> Result<Reference, Failure> {
         let (caller, region) = (&self.call.caller, &self.call.region);
         let reference = Reference::parse(text, naming, caller, region);
@@ -468,8 +473,8 @@ impl<'r> TargetCheck<'r, '_> {
         Ok(Resource::Account)
     }
 
-    /// Authorizes an entity, with its tags and, for the actions that use it, its permissions
-    /// boundary.
+    /// Authorizes the action on an entity. Policies can test the entity's tags, and for some IAM
+    /// actions also its permissions boundary.
     fn entity(&self, entity: &Entity<'_>) -> Result<Resource, Failure> {
         let known = entity.look_up(self.call)?;
         if let Some(check) = self.call.delegation {
@@ -524,8 +529,8 @@ impl<'r> TargetCheck<'r, '_> {
         }
     }
 
-    /// Applies a development server's simulated propagation delay, under which a changed alias may
-    /// be missing or name its previous key. Errors: NotFoundException.
+    /// Applies a development server's simulated propagation delay, during which a new or updated
+    /// alias may appear not to exist, or to name its previous key. Errors: NotFoundException.
     fn as_seen<'n>(&self, reference: &'n Reference) -> Result<Cow<'n, Reference>, Failure> {
         let core = self.call.core;
         let (Some(hooks), Reference::Alias(name)) = (core.hooks(), reference) else {
@@ -567,7 +572,8 @@ impl<'r> TargetCheck<'r, '_> {
             );
             return Err(refuse_with(KmsException::AccessDenied, text));
         }
-        // A denial reveals nothing about another account's key except its name.
+        // A denial reveals nothing about another account's key except its ARN. So that key is
+        // described by its ARN alone, without its policy or tags.
         let (resource_ref, place) = if is_own {
             (ResourceRef::Key(key), Where::Resource(&key.arn))
         } else if denial.is_of_callers_side() {
@@ -609,8 +615,9 @@ impl<'r> TargetCheck<'r, '_> {
 
     /// Authorizes the key that the client names for a ciphertext.
     ///
-    /// AWS first looks up the key that produced the ciphertext. If that key is missing or
-    /// forbidden, naming another key or Region does not change the error.
+    /// AWS first looks up the key that produced the ciphertext. If that key is missing, or the
+    /// caller may not use it, the call fails for that reason, even if the client has named another
+    /// key or Region.
     fn source(&self, ciphertext: &[u8], reference: &str) -> Result<Resource, Failure> {
         let named = self.named_source(reference);
         let Some(material) = ciphertext::material_id(ciphertext) else {
@@ -626,8 +633,9 @@ impl<'r> TargetCheck<'r, '_> {
         named
     }
 
-    /// Resolves the key that the client names for a ciphertext. A related key in another Region
-    /// causes IncorrectKeyException, whereas other operations report it as not found.
+    /// Resolves the key that the client names for a ciphertext. The ARN of a related multi-Region
+    /// key in another Region causes IncorrectKeyException here, whereas operations without a
+    /// ciphertext report that ARN as not found.
     fn named_source(&self, reference: &str) -> Result<Resource, Failure> {
         let (records, caller) = (&self.call.core.records, &self.call.caller);
         let related = resolve::related_elsewhere(records, reference, caller, &self.call.region)?;
@@ -665,8 +673,9 @@ impl<'r> TargetCheck<'r, '_> {
 
     /// Authorizes the retirement of `grant` on `key`.
     ///
-    /// CAP: a missing grant is denied like a resource that the caller may not see. In another
-    /// account, so are a missing key and a grant that does not let the caller retire it.
+    /// CAP: a missing grant gets the same denial as a resource that the caller may not see. If the
+    /// key belongs to another account, that denial is also returned when the key is missing, or
+    /// when the grant does not let the caller retire it.
     fn grant(&self, key: &KeyName, grant: Option<GrantRecord>) -> Result<Resource, Failure> {
         let is_own = key.account == self.call.caller.account;
         let records = &self.call.core.records;
@@ -811,8 +820,9 @@ impl<'r, O: Operation> Authorized<'r, O> {
         self.commit_at(self.env().clock.now(), changes).await
     }
 
-    /// As [`Authorized::commit`], but dates the audit record at `time`. Use it for changes whose
-    /// time determines which events are delivered.
+    /// As [`Authorized::commit`], but dates the audit record at `time`. Use it for a change that
+    /// stores its own time and from which the delivery of events starts or stops, so that the
+    /// change and its audit record have the same time.
     pub async fn commit_at(&self, time: UnixMillis, changes: Changes) -> Result<(), Failure> {
         let (call, input) = (self.call, self.input);
         let check_access = || authorize::<O>(call, input, &O::targets(input)).map(drop);
@@ -821,9 +831,10 @@ impl<'r, O: Operation> Authorized<'r, O> {
 }
 
 /// Commits `changes` unless the caller has lost its permission. Errors: as [`authorize`].
-// INVARIANT: a revoked permission changes nothing once the revoking call has returned. A key's
-// policy changes with its version, on which the commit relies. The account's policies are locked
-// and evaluated again.
+// INVARIANT: once a call that revokes a permission has returned, no commit uses that permission. A
+// change of a key policy raises the key's version, and this commit conflicts unless each key still
+// has the version that was authorized. The account's policies are evaluated again, under a lock
+// that keeps them from changing until the commit ends.
 async fn commit_if_allowed(
     call: &Call<'_>,
     resources: &[Resource],
@@ -834,7 +845,8 @@ async fn commit_if_allowed(
     let keys = resources.iter().filter_map(Resource::key);
     let changes = keys.fold(changes, |changes, key| changes.relying_on_key(key));
     let permissions = async {
-        // A call that changes permissions holds the lock exclusively, and was authorized under it.
+        // A call that changes permissions already holds this lock exclusively, and was authorized
+        // while it held it.
         if call.op.service.changes_rights {
             return Ok(None);
         }

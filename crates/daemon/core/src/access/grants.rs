@@ -26,10 +26,12 @@ use crate::unsealed::Core;
 pub(crate) use speaking::{matching, retiring};
 pub use speaking::{names, operation};
 
-/// Locks the grants of a key, by key name: each change replaces their count.
+/// Locks the grants of a key, by key name. Each change of a grant also rewrites the key's grant
+/// count, so concurrent changes would conflict.
 pub const GRANTS_LOCK: LockClass = LockClass("kms:grants");
 
-/// The grants removed by one commit: a grant is up to four records, and a commit has at most 256.
+/// The most grants that one commit removes. A grant has up to four records, and a commit can change
+/// at most 256.
 pub const REMOVED_AT_ONCE: usize = 60;
 const TOKENS_MEMBER: &str = "GrantTokens";
 

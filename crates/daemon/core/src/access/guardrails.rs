@@ -103,7 +103,8 @@ fn check(document: &str) -> Result<(), Unchanged> {
     }
 }
 
-/// Returns the first record of a development account that has not been stored yet.
+/// Returns a new record for an account that has none. On a development server, an account exists
+/// without being stored.
 fn unstored(core: &Core, id: AccountId) -> AccountRecord {
     AccountRecord::new(id, core.env.clock.now().into())
 }

@@ -1,8 +1,10 @@
-//! The earlier versions of an imported transit key that signs or computes HMACs.
+//! The earlier versions of an imported transit key that signs or computes HMACs. A *transit key* is
+//! a key of Vault's transit API, which the Vault port serves from KMS keys.
 //!
-//! Each imported version is a KMS key of its own, with the alias `NAME/-vN`, and `NAME` is the
-//! latest. On the Vault port, the permissions and state of that named key govern them all. Versions
-//! that a rotation adds are materials of the named key.
+//! Each imported version is a KMS key of its own. The latest has the alias `NAME`, and is called
+//! the *named* key here. An earlier version N has the alias `NAME/-vN`. On the Vault port, the
+//! permissions and state of the named key govern all versions. A version that a rotation adds is
+//! not a separate key, but further key material of the named key.
 
 use std::sync::Arc;
 
@@ -15,7 +17,8 @@ use crate::storage::key::Key;
 use crate::storage::records::{KeyOrigin, KeySpec};
 use crate::storage::repository::{AliasName, Repository};
 
-/// Returns the version that `key` was imported as, if it is one. The tag is fixed at its creation.
+/// Returns the version number under which `key` was imported, or `None` if it is not an imported
+/// version. The number comes from a tag that cannot change after the key's creation.
 pub fn number(key: &Key) -> Option<u32> {
     let record = &key.record;
     if record.origin != KeyOrigin::External || record.spec == KeySpec::SymmetricDefault {
@@ -25,12 +28,14 @@ pub fn number(key: &Key) -> Option<u32> {
     tag.value.parse().ok()
 }
 
-/// Returns the number of the first version that `key` holds itself.
+/// Returns the number of the oldest version whose material is in `key` itself. Earlier versions are
+/// separate keys.
 pub fn first(key: &Key) -> u32 {
     number(key).unwrap_or(1).clamp(1, VERSIONS_MAX)
 }
 
-/// Returns an earlier `version` of the key `named`, which has or gets `alias`.
+/// Returns an earlier `version` of the key `named`. `alias` is the alias that `named` has, or is
+/// about to get.
 pub fn find(
     records: &Repository,
     named: &Key,

@@ -30,19 +30,22 @@ use crate::unsealed::Core;
 
 /// KMS Developer Guide, "Rotate AWS KMS keys": AWS managed keys rotate every year.
 const ROTATION_DAYS: u32 = 365;
-/// The reply to [`Create`] if the journal refuses the key. To an older node it is a past index.
+/// The reply to [`Create`] if the journal refuses the key. Ordinary replies are commit indexes. A
+/// node of an older release therefore takes this for a commit that it already has, and does not
+/// wait.
 const JOURNAL_REFUSED: u64 = 0;
-/// The same if the account has used its share of etcd.
+/// As [`JOURNAL_REFUSED`], for a key that is refused because the account has used its share of
+/// etcd.
 const SHARE_REFUSED: u64 = 1;
 
-/// Asks the leader to create the key behind an alias. The call that needs it stays on its node,
-/// which alone may know the caller.
+/// Asks the leader to create the key behind an alias. The call that needs the key is not forwarded
+/// to the leader, because only the node that received the call may know its caller.
 #[derive(Encode, Decode)]
 struct Create(#[n(0)] AliasName);
 
 impl Message for Create {
     const KIND: &'static str = "create-managed-key";
-    /// The leader's index afterwards, [`JOURNAL_REFUSED`] or [`SHARE_REFUSED`].
+    /// The leader's commit index after the creation, [`JOURNAL_REFUSED`] or [`SHARE_REFUSED`].
     type Reply = Option<u64>;
 }
 
@@ -112,7 +115,8 @@ async fn create_anywhere(core: &Core, name: &str, alias: &AliasName) -> Result<(
     let Some(nodes) = core.nodes() else {
         return create(core, name, alias).await;
     };
-    // Without an answer the caller's own call has not run, so its outcome is certain.
+    // If the leader does not answer, it is unknown whether the key was created. The client's own
+    // call has not run yet, though, so it fails as busy and not as uncertain.
     let index = nodes.ask_leader(&Create(alias.clone())).await;
     if matches!(index, Ok(JOURNAL_REFUSED)) {
         core.records.check(Activity::AddMaterial)?;
@@ -127,7 +131,8 @@ async fn create_anywhere(core: &Core, name: &str, alias: &AliasName) -> Result<(
     }
 }
 
-/// The commit expects the alias to be absent, so there is never a second key behind it.
+/// Creates the key and its alias. The commit conflicts if the alias exists, so concurrent calls
+/// cannot create two keys for it.
 async fn create(core: &Core, name: &str, alias: &AliasName) -> Result<(), Failure> {
     let _making = core.making_token();
     let mut record = blank_record(core, name, alias);

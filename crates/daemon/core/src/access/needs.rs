@@ -1,5 +1,6 @@
-//! What a service declares about the access to its resources: the keys that they need, the other
-//! resources that give the same access, and the permissions that its calls check without a record.
+//! A service's declaration of how its resources are accessed: the KMS keys that they need, the
+//! other resources that give the same access, and the permissions that its calls check without an
+//! audit record.
 //!
 //! Every answer to "who can use this?" and "what is unused?" comes from these declarations.
 
@@ -16,15 +17,16 @@ use crate::storage::repository::Repository;
 use crate::storage::scan::Listed;
 use crate::storage::secrets::Place;
 
-/// Reads at most a number of ARNs after a cursor.
+/// Lists the ARNs of resources in an account and Region. It starts after the cursor, and returns at
+/// most the given number.
 pub type List = fn(&Repository, &Place, Option<&Cursor>, usize) -> Result<Listed<String>, Failure>;
 
 /// The declaration of one service.
 #[derive(Clone, Copy)]
 pub struct Needs {
-    /// Its actions that can lead to a call of KMS with the caller's permissions.
+    /// The service's actions that can lead to a call of KMS with the caller's permissions.
     pub actions: &'static [&'static str],
-    /// The actions of those calls, or `None` if another process chooses them.
+    /// The KMS actions that `actions` lead to, or `None` if another process chooses them.
     pub kms_actions: Option<&'static [&'static str]>,
     /// Returns the call of KMS that an action makes on the resource with an ARN.
     pub key_need: fn(&Repository, arn: &str, action: &str) -> Result<Option<KeyNeed>, Failure>,
@@ -32,17 +34,20 @@ pub struct Needs {
     pub relatives: fn(&Repository, arn: &str) -> Result<Vec<Relative>, Failure>,
     /// Lists the resources that an account manages in a Region.
     pub list: List,
-    /// The action that lists them, if their policies can let a principal call `actions` without an
-    /// identity-based policy.
+    /// The action that lists the service's resources. It is set only if they have resource
+    /// policies, which can let a principal call `actions` without an identity-based policy.
     pub lists_policies: Option<&'static str>,
-    /// The actions that read the settings that govern access to one of its resources.
+    /// The actions that read the settings, such as the policy or tags, that govern access to one of
+    /// the service's resources.
     pub reads: &'static [&'static str],
     /// The lowercase prefixes of the condition keys whose values come from the resource. Each is
-    /// paired with the action in `reads` that reveals its value, or with an empty string.
+    /// paired with the action in `reads` that reveals its value, or with an empty string if no
+    /// further permission is needed to know the value.
     pub fixed_keys: &'static [(&'static str, &'static str)],
-    /// The permissions that its calls check, or that a cache spares them, without an audit record.
+    /// The KMS permissions that the service's calls need but that leave no audit record, because
+    /// the permission is only checked, or because a cache answers in place of KMS.
     pub unrecorded: &'static [Unrecorded],
-    /// How long the result of one of its calls of KMS can serve later calls.
+    /// How long the service may cache the result of a KMS call, and use it for later requests.
     pub cache_time: Duration,
 }
 
@@ -50,12 +55,13 @@ pub struct Needs {
 pub struct KeyNeed {
     /// The action, such as `kms:Decrypt`.
     pub action: &'static str,
-    /// The ARNs of the keys of each distinct version, beginning with the current one. Any key of a
-    /// version suffices, and a version without keys needs none.
+    /// The ARNs of the keys that protect each version of the resource, beginning with the current
+    /// version. Versions with the same keys are listed once. Any one key of a version suffices, and
+    /// a version with an empty list needs no key.
     pub versions: Vec<Vec<String>>,
     /// The encryption context for the current version.
     pub context: Vec<(&'static str, String)>,
-    /// The key of the context whose value differs between versions.
+    /// The name of the encryption context entry whose value differs between versions.
     pub varying: Option<&'static str>,
     /// Whether the caller can get the ciphertext instead, and call KMS itself.
     pub returns_ciphertext: bool,
@@ -75,7 +81,7 @@ pub struct Relative {
 pub enum Relation {
     /// A copy in another Region.
     Replica,
-    /// A copy in another account, whose permissions this one cannot see.
+    /// A copy in another account. The account of the original cannot see the copy's permissions.
     ForeignCopy,
     /// An earlier version, with its number, of the transit key that has this alias.
     Version(u32, String),
@@ -83,13 +89,15 @@ pub enum Relation {
     Governor(String),
 }
 
-/// A permission that a recorded call may have needed too.
+/// A KMS permission that a call may have needed, although its audit record shows only another
+/// action.
 pub struct Unrecorded {
     /// The action of the audit record.
     pub recorded: &'static str,
     /// The action of KMS that was checked with it.
     pub checked: &'static str,
-    /// Whether it was checked on the recorded key. Otherwise the record does not name the key.
+    /// Whether `checked` applies to the key that the audit record names. If not, the record does
+    /// not name the key.
     pub is_on_same_key: bool,
 }
 
@@ -115,7 +123,8 @@ impl Needs {
 }
 
 impl KeyNeed {
-    /// Returns a call of `action` with one of the keys of `versions`, whose repetitions it drops.
+    /// Returns the need for `action` on the keys of `versions`. Versions with the same keys are
+    /// listed once.
     pub fn new(
         action: &'static str,
         versions: impl IntoIterator<Item = Vec<String>>,

@@ -27,9 +27,9 @@ use crate::unsealed::Core;
 use crate::usage::last_use;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
-/// The keys for whether the caller used MFA, and how many seconds ago. With long-term credentials,
-/// they exist only in a request that contains an MFA code (IAM User Guide, "Secure API access with
-/// MFA").
+/// The condition keys that state whether the caller used MFA, and how many seconds ago. With
+/// long-term credentials, they exist only in a request that contains an MFA code (IAM User Guide,
+/// "Secure API access with MFA").
 const MULTI_FACTOR_AUTH_PRESENT: &str = "aws:multifactorauthpresent";
 const MULTI_FACTOR_AUTH_AGE: &str = "aws:multifactorauthage";
 
@@ -44,7 +44,7 @@ const WITHOUT_CALLER_KEYS: &[&str] = &[
     "kms:ListRetirableGrants",
 ];
 /// The actions on custom key stores. They have no kms:ViaService, because no service performs them
-/// for a caller (same source).
+/// for a caller (Service Authorization Reference, as above).
 const OF_CUSTOM_KEY_STORES: &[&str] = &[
     "kms:ConnectCustomKeyStore",
     "kms:CreateCustomKeyStore",
@@ -210,13 +210,15 @@ impl<'i> Keys<'i> {
         &self.tags
     }
 
-    /// Returns the names of the keys that were set by name.
+    /// Returns the names of the keys that were added with [`Self::one`] or [`Self::many`].
     pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
         let single = self.single.iter().map(|(name, _)| *name);
         single.chain(self.several.iter().map(|(name, _)| *name))
     }
 
-    /// Returns whether names, encryption context and request tags are all that was set.
+    /// Returns whether [`Self::names`], the encryption context and the request tags describe the
+    /// input fully enough to record it: no key is undetermined, and there is no recipient and no S3
+    /// object tag.
     pub(super) fn are_plain(&self) -> bool {
         self.undetermined.is_none()
             && self.undetermined_prefixes.is_empty()
@@ -347,7 +349,7 @@ pub struct RequestContext<'r, 'i> {
     pub action: &'r str,
     /// The principal.
     pub caller: &'r Caller,
-    /// The Region called, or in which the call makes something.
+    /// The Region that was called, or the other Region in which the call creates a resource.
     pub region: &'r Region,
     /// Where the request came from.
     pub source: &'r Source,
@@ -591,7 +593,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         )
     }
 
-    /// Returns the tag that `key` names, if it has the prefix that the action's service declares.
+    /// Returns the tag name in the condition key `key`, if `key` begins with a resource tag prefix
+    /// that the action's service declares, such as `ssm:resourcetag/`.
     fn declared_tag<'k>(&self, key: &'k str) -> Option<&'k str> {
         let (prefix, tag) = key.split_at_checked(key.find('/')? + 1)?;
         let declared = self.core.catalog.condition_keys(self.action);
@@ -603,8 +606,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
 
     fn of_key(&self, name: &str) -> Result<Values<'_>, Undetermined> {
         match name {
-            // These keys come from the input. They are tested first because policies use them most
-            // often.
+            // The encryption context comes from the input, where `values` looks if this returns
+            // `Absent`. It is matched first because policies use it most often.
             _ if name.starts_with("encryptioncontext") => return Ok(Values::Absent),
             "calleraccount" | "viaservice" | "grantisforawsresource" => {
                 return Ok(self.of_caller(name));
@@ -704,8 +707,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         Ok(found.map_err(|_| Undetermined)?.map_or(written, one))
     }
 
-    /// Returns the canonical ARN of a managed policy that the request names, so that a different
-    /// case cannot bypass a policy.
+    /// Returns the canonical ARN of a managed policy that the request names, so that a caller
+    /// cannot bypass a condition on that ARN by writing it in another letter case.
     fn managed_policy(&self, key: &str) -> Result<Values<'_>, Undetermined> {
         let written = self.keys().listed(key);
         let Values::One(text) = &written else {
@@ -746,7 +749,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         if self.core.may_lack_use(Some(since)).unwrap_or(true) {
             return Err(Undetermined);
         }
-        // Uses are dated by the system clock, but its jump ahead must not make a key look idle.
+        // Uses are dated by the system clock. If that clock jumps ahead, the key must not look
+        // idle, so the current time is capped at domain time.
         let now = self.core.env.clock.now().min(self.core.domain_time());
         let idle = now.0.saturating_sub(UnixMillis::from(since).0);
         Ok(one((idle.max(0) / DAY_MILLIS).to_string()))

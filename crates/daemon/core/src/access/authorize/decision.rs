@@ -43,7 +43,7 @@ pub struct Requester<'r> {
     pub source: &'r Source,
     /// The caller's policies when this value was created.
     pub policies: CallerPolicies,
-    /// The grants whose tokens the request has.
+    /// The IDs of the grants whose grant tokens the request contains.
     pub shown: &'r [GrantId],
     /// Condition keys that override all others, for simulated requests.
     pub stated: Option<&'r MapContext>,
@@ -63,7 +63,7 @@ pub enum ResourceRef<'t> {
     Guarded(&'t str, AccountId, &'t CompiledPolicy, &'t [TagRecord]),
     /// A key, its policy and its grants.
     Key(&'t Key),
-    /// A key as it would be under this policy, without grants.
+    /// A key, evaluated with this policy instead of its stored one, and without its grants.
     KeyUnder(&'t Key, &'t CompiledPolicy),
     /// A bucket or an object in it, by ARN. The bucket policy can allow access that identity
     /// policies do not.
@@ -246,8 +246,8 @@ impl<'r> Requester<'r> {
         Ok(verdict(&decision))
     }
 
-    /// Requires `action` on `resource_ref` for `call`, and notes a denial there. Errors:
-    /// AccessDeniedException, which names `place`.
+    /// Requires `action` on `resource_ref` for `call`, and notes any denial in the call's audit
+    /// trail. Errors: AccessDeniedException, which names `place`.
     pub fn require<'i>(
         &self,
         call: &Call<'_>,

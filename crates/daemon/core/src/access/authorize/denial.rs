@@ -30,7 +30,8 @@ pub(super) fn refusal(
     Refusal::new(KmsException::AccessDenied, text)
 }
 
-/// Since 2026 AWS names the policy that denies, where the caller's own account holds it.
+/// Returns the name of the policy that contains the Deny at `at`. Since 2026, AWS's message names
+/// that policy if it belongs to the caller's own account.
 fn name_of<'p>(at: &At, policies: &'p Policies<Named>) -> Option<&'p PolicyName> {
     let named = match at.policy_type {
         PolicyType::Identity => policies.identity.get(at.policy),

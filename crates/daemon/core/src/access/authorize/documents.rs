@@ -1,4 +1,5 @@
-//! The documents of the policies that a decision evaluates, so that its statements can be quoted.
+//! The documents of the policies that a decision evaluates, so that explanations and audit records
+//! can quote their statements.
 
 use strongroom_policy::{Grammar, Policy, PolicyType, default_key_policy, statement_places};
 
@@ -9,7 +10,7 @@ use crate::storage::key::{Key, KeyName};
 use crate::storage::records::PolicyKind;
 use crate::unsealed::Core;
 
-/// A policy as its owner would read it.
+/// A policy as the API shows it to its owner, with ARNs instead of the unique IDs of principals.
 pub struct PolicyDocument {
     /// A description such as `inline policy p of user dave`.
     pub name: String,

@@ -19,8 +19,9 @@ use crate::storage::records::{self, PoliciesRecord, PolicyReference, TagRecord, 
 use crate::storage::repository::{DeviceName, EntityName};
 
 /// The actions for which iam:PermissionsBoundary is the current boundary of the user or role, so
-/// that a delegated administrator cannot exceed it. Actions that set a boundary see the new one
-/// (IAM User Guide, "Permissions boundaries for IAM entities").
+/// that a policy can confine a delegated administrator to the users and roles that have a given
+/// boundary. For actions that set a boundary, the key is the new boundary (IAM User Guide,
+/// "Permissions boundaries for IAM entities").
 const ACTIONS_UNDER_BOUNDARY: [&str; 15] = [
     "iam:AttachRolePolicy",
     "iam:AttachUserPolicy",
@@ -39,7 +40,7 @@ const ACTIONS_UNDER_BOUNDARY: [&str; 15] = [
     "iam:UpdateRoleDescription",
 ];
 
-/// Something in the caller's account that identity policies name by ARN.
+/// A resource in the caller's account that identity policies name by ARN.
 #[derive(Clone, Copy)]
 pub enum Entity<'i> {
     /// The calling user or root. Errors: ValidationError for any other kind of caller.
@@ -160,7 +161,8 @@ impl Known {
         }
     }
 
-    /// CAP, OBS: IAM's denials name an existing entity by its name, and a new one by its ARN.
+    /// Makes denials show `kind name` instead of the ARN. CAP, OBS: IAM's denials name an existing
+    /// entity by its name, and a new one by its ARN.
     fn called(self, kind: &str, name: &str) -> Self {
         Self {
             name: Some(format!("{kind} {name}")),

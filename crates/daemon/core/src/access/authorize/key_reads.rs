@@ -1,6 +1,8 @@
-//! Decides what a caller may read of every key in its account, from a compact copy of each key.
+//! Decides which parts of each key in its account a caller may read, for the key inventory. It
+//! works from a compact copy of each key ([`KeyFacts`]).
 //!
-//! INVARIANT: the answers equal those of [`Requester::decide`]. No decision outlives its request.
+//! INVARIANT: the answers equal those of [`Requester::decide`]. Decisions are cached only for the
+//! duration of one request.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -28,9 +30,10 @@ const ACTIONS: [&str; 5] = [
     "kms:ListKeyRotations",
     "kms:GetKeyLastUsage",
 ];
-/// The most signatures whose decisions a request remembers.
+/// The most decisions that a request caches. Each is cached by a [`Signature`], which all keys that
+/// match the same policy statements share.
 const SIGNATURES_MAX: usize = 1024;
-/// The most grants of a key whose grantees are copied.
+/// If a key has more grants than this, [`KeyFacts`] does not list their grantees.
 const GRANTS_MAX: usize = 16;
 /// The estimated memory of an allocation, apart from its content.
 const ALLOCATION_BYTES: usize = 24;
@@ -61,7 +64,7 @@ pub struct KeyFacts {
     /// The tags.
     pub tags: Box<[TagRecord]>,
     policy: Excerpt,
-    /// The grantees of DescribeKey, or `None` if the key has too many grants to tell.
+    /// The grantees of DescribeKey, or `None` if the key has more than [`GRANTS_MAX`] grants.
     grantees: Option<Box<[GrantParty]>>,
 }
 
@@ -171,7 +174,7 @@ impl<'r> KeyReader<'r> {
         }
     }
 
-    /// Returns what the caller may read of the key `id`.
+    /// Returns the parts of the key `id` that the caller may read.
     pub fn reads(
         &mut self,
         id: &KeyId,
@@ -185,7 +188,8 @@ impl<'r> KeyReader<'r> {
             id: id.clone(),
         };
         let reads = self.without_grants(&name.arn(), facts, aliases);
-        // DescribeKey is the only one of the actions that a grant can allow.
+        // Of `ACTIONS`, a grant can allow only DescribeKey. So the whole key is loaded and
+        // evaluated only if the policies deny DescribeKey and a grant may name the caller.
         let is_named = |grantees: &[GrantParty]| {
             grantees
                 .iter()
@@ -203,7 +207,8 @@ impl<'r> KeyReader<'r> {
     fn without_grants(&mut self, arn: &str, facts: &KeyFacts, aliases: &[Arc<str>]) -> KeyReads {
         let (requester, resource_ref) = (self.requester, ResourceRef::Own(arn, &facts.tags));
         let no_input = |_: &mut Keys<'_>| {};
-        // No condition key distinguishes the actions.
+        // The condition keys have the same values for all of `ACTIONS`, so one context serves them
+        // all.
         let request = requester.context(ACTIONS[0], &resource_ref, &no_input);
         let context = KeyContext {
             request: &request,

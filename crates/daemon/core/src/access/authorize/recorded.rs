@@ -17,7 +17,8 @@ use crate::storage::records::{ConditionRecord, SessionRecord, TagRecord};
 
 /// The most statements that one record quotes.
 const STATEMENTS_MAX: usize = 5;
-/// Depends on the moment of the call, but must not grow when the decision is repeated.
+/// The age of the caller's MFA. It is recorded with the denial, because it would otherwise have
+/// grown when the decision is evaluated again later.
 const MFA_AGE: &str = "aws:multifactorauthage";
 
 /// Returns the record of a denial, or `None` if the caller's account may not learn its cause.
@@ -50,7 +51,8 @@ pub(super) fn decision(
     if let Denial::Missing(policy_type) = denial {
         record.missing = Some(policy_type.id().to_owned());
     }
-    // For another account's key or secret, `resource_ref` is only its ARN and lacks what was evaluated.
+    // For another account's key or secret, `resource_ref` holds only the ARN. It lacks the policy
+    // and tags that the decision used, so no statements can be quoted.
     if is_foreign(requester, &record.resource) && Denied(*denial).is_of_callers_side() {
         return Some(record);
     }
@@ -94,7 +96,8 @@ fn is_foreign(requester: &Requester<'_>, resource: &str) -> bool {
     (resource.parse::<Arn>()).is_ok_and(|arn| !own.contains(&arn.account()))
 }
 
-/// Adds the Deny that matched, or else the policies that lack an Allow and the Allows that came close.
+/// Adds to `record` the Deny that matched. If there is none, it adds the names of the policies that
+/// lack an Allow, and the statements whose conditions failed or were undetermined.
 fn quote(
     requester: &Requester<'_>,
     resource_ref: &ResourceRef<'_>,
@@ -151,7 +154,8 @@ fn statement(
     })
 }
 
-/// Returns the inputs of the decision that are not stored data, unless some cannot be kept.
+/// Returns the inputs of the decision that came with the request rather than from the store, so
+/// that the decision can be evaluated again. Returns `None` if one of them cannot be recorded.
 fn request(requester: &Requester<'_>, context: &RequestContext<'_, '_>) -> Option<RequestRecord> {
     let (caller, source, keys) = (&requester.caller, requester.source, context.keys());
     if matches!(caller.identity, Identity::Web(_)) || !keys.are_plain() {

@@ -38,7 +38,8 @@ impl<'r> TargetCheck<'r, '_> {
             };
             return Err(refuse_with(QueryException::AccessDenied, text));
         }
-        // Same source: federated users can call no STS operation except GetCallerIdentity.
+        // IAM User Guide, "Compare AWS STS credentials": federated users can call no STS operation
+        // except GetCallerIdentity.
         let is_federated = matches!(caller.identity, Identity::FederatedUser(_));
         let found = self.call.core.records.role(&name)?;
         let is_meant = |role: &Arc<Role>| role_arn(caller.partition(), &role.record.entity) == arn;
@@ -103,7 +104,8 @@ impl<'r> TargetCheck<'r, '_> {
             } else if denials.len() < callers.len() {
                 continue;
             }
-            // The name that the trust policy uses is the one for which it has statements to quote.
+            // The trust policy probably uses only one of the provider's two names. The denial for
+            // that name quotes the most statements, so it is the one to record.
             let described = denials.iter().rev();
             let described =
                 described.map(|(it, denial)| it.describe(action, &resource_ref, denial, &fill));
@@ -155,7 +157,8 @@ impl<'r> TargetCheck<'r, '_> {
                 Verdict::Allowed => {}
                 Verdict::Denied(denied) => {
                     self.note_denial(action, &guarded(role, arn), &denied.0, fill);
-                    // CAP: the message does not mention source identities.
+                    // CAP: if sts:SetSourceIdentity is denied, AWS's message names the operation's
+                    // own action instead.
                     let told = match action {
                         SET_SOURCE_IDENTITY => self.action,
                         other => other,
@@ -203,8 +206,8 @@ const SOURCE_IDENTITY: &str = "sts:sourceidentity";
 /// The condition key of the session name.
 const SESSION_NAME: &str = "sts:rolesessionname";
 
-/// Adds the transitive tags and source identity of the caller's session. A request that repeats
-/// such a tag is refused after authorization.
+/// Adds the transitive tags and source identity of the caller's session. A tag that the request
+/// also sets is skipped here, and the operation refuses that request after authorization.
 fn inherit<'r>(caller: &'r Caller, keys: &mut Keys<'r>) {
     for tag in caller.transitive_tags() {
         if !keys.has_request_tag(&tag.key) {

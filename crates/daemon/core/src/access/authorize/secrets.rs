@@ -1,5 +1,5 @@
-//! Secrets. In the owner's account either an identity policy or the resource policy suffices; other
-//! accounts need both, and do not learn whether a secret exists.
+//! Authorizes access to secrets. In the owner's account either an identity policy or the resource
+//! policy suffices; other accounts need both, and do not learn whether a secret exists.
 
 use std::sync::Arc;
 
@@ -15,7 +15,8 @@ use crate::storage::records::TagRecord;
 use crate::storage::secrets::{SecretAttributes, SecretName};
 use crate::unsealed::Core;
 
-/// Stands for the suffix of a secret that does not exist. `*` and `??????` in a policy match it.
+/// Replaces the six random characters that end a secret's ARN, if the secret does not exist. `*`
+/// and `??????` in a policy match it.
 pub const UNKNOWN_SUFFIX: &str = "??????";
 
 impl<'r> TargetCheck<'r, '_> {
@@ -76,8 +77,8 @@ impl<'r> TargetCheck<'r, '_> {
         self.planned_secret(&arn, reference, &[])
     }
 
-    /// Decides on a secret that is to be created. The tags of the request count as its own (IAM User
-    /// Guide, "Define permissions to access AWS resources based on tags").
+    /// Decides on a secret that is to be created. The tags of the request count as the secret's
+    /// tags (IAM User Guide, "Define permissions to access AWS resources based on tags").
     pub(super) fn new_secret(&self, name: &str) -> Result<Resource, Failure> {
         let place = (self.call.caller.account, self.call.region.clone());
         let mut keys = Keys::default();
@@ -112,8 +113,9 @@ impl<'r> TargetCheck<'r, '_> {
     }
 }
 
-/// Requires a further permission on `secret`, as it is or as a change would leave it. `fill` adds
-/// the condition keys of the request. Errors: AccessDeniedException.
+/// Requires a permission on `secret` beyond those of the operation's targets. `secret` can be the
+/// stored secret, or the secret as a change would leave it. `fill` adds the condition keys of the
+/// request. Errors: AccessDeniedException.
 pub fn require_on_secret<'i>(
     call: &Call<'_>,
     action: &str,
@@ -154,8 +156,11 @@ pub fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Fa
     requester.require(call, action, (&resource_ref, place), &|_| {})
 }
 
-/// A replica in another Region has its primary's policy, so a Deny in it that names the primary's ARN
-/// applies to the replica too, also after its promotion.
+/// Authorizes `action` on `secret`.
+///
+/// A replica in another Region has a copy of its primary's policy. A Deny in that policy that names
+/// the primary's ARN therefore applies to the replica too, even after the replica is promoted to a
+/// standalone secret.
 pub fn decide<'i>(
     requester: &Requester<'_>,
     action: &str,
@@ -169,7 +174,8 @@ pub fn decide<'i>(
     for arn in policy_origins(secret) {
         let as_primary = ResourceRef::Shared(arn, secret.account(), policy, secret.tags());
         let fill = |keys: &mut Keys<'i>| {
-            // The first value of a key counts.
+            // `fill` sets this condition key too, but the value that is added first takes
+            // precedence.
             keys.one("secretsmanager:secretid", arn.to_owned());
             fill(keys);
         };
@@ -199,7 +205,8 @@ pub fn decide<'i>(
     Ok(verdict)
 }
 
-/// Returns the other ARNs under which a Deny of the secret's policy applies to it.
+/// Returns the ARNs of the secret's current and former primaries. A Deny in the secret's policy
+/// that names one of them applies to the secret too: see [`decide`].
 pub fn policy_origins(secret: &dyn SecretAttributes) -> impl Iterator<Item = &str> {
     let primary = secret.primary_arn();
     let primary = primary.filter(|_| secret.primary_region().is_some());
@@ -207,8 +214,9 @@ pub fn policy_origins(secret: &dyn SecretAttributes) -> impl Iterator<Item = &st
     former.chain(primary)
 }
 
-/// Returns the secret that `reference` means to a caller of `account` in `region`. A complete ARN
-/// comes first, because a name may itself end like a suffix.
+/// Returns the secret that `reference` means to a caller of `account` in `region`. An ARN is first
+/// tried as a complete one, with the random suffix, and then as one without. The text alone cannot
+/// decide that, because a name may itself end in a hyphen and six characters.
 pub fn look_up(
     core: &Core,
     (account, region): (AccountId, &Region),

@@ -1,7 +1,7 @@
 //! Describes a denial for the administrators of the caller's account.
 //!
 //! The description is built only for denied calls. It appears only in an encrypted message, in the
-//! audit record and through ExplainDenial, so the response tells the caller nothing of it.
+//! audit record and through ExplainDenial, so the caller cannot read it from the response.
 
 use strongroom_policy::{Context, Denial, PolicyType, Values, folded};
 

@@ -14,8 +14,9 @@ use crate::storage::key::{Key, USABLE};
 impl<'r> TargetCheck<'r, '_> {
     /// Returns an earlier version of the key `named`, which the caller may use through `alias`.
     ///
-    /// The permission on the named key replaces one in the caller's own policies. A Deny, a guardrail
-    /// or the version's own key policy can still exclude the version.
+    /// The caller is already authorized on `named`, so its own policies need not also allow the
+    /// earlier version. A Deny, a guardrail or the version's own key policy can still refuse the
+    /// version.
     pub(super) fn version_of(
         &self,
         named: Arc<Key>,
@@ -34,7 +35,8 @@ impl<'r> TargetCheck<'r, '_> {
         self.call.note_key(&key);
         let resource_ref = ResourceRef::Key(&key);
         let fill = |keys: &mut Keys<'r>| {
-            // The first value of a key counts.
+            // `self.fill` sets this condition key too, but the value that is added first takes
+            // precedence.
             keys.one("kms:requestalias", version_alias(alias, version));
             (self.fill)(keys);
         };

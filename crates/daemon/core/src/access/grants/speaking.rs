@@ -49,8 +49,9 @@ pub(crate) fn matching(
             }
             let issuer = terms.issuer;
             best = Some((*id, GrantMatch { speaks, issuer }));
-            // For a cross-account caller, a grant that its own account issued allows more than
-            // others.
+            // A caller from another account gets more from a grant that its own account issued,
+            // because that grant counts as access within one account. So the search continues until
+            // it finds one.
             match is_at_home || issuer == requester.caller.account {
                 true => ControlFlow::Break(()),
                 false => ControlFlow::Continue(()),

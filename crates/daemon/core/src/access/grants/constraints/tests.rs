@@ -6,7 +6,7 @@ use strongroom_aws::shape;
 use super::Wanted;
 use crate::storage::records::{GrantOperation, GrantParty, GrantTerms};
 
-/// The terms of a grant with these constraints, as CreateGrant has them.
+/// The terms of a grant with these constraints, which are written as in a CreateGrant request.
 fn terms(operations: &[GrantOperation], constraints: &Value) -> GrantTerms {
     let context = |member: &str| {
         let pairs = constraints.get(member)?.as_object()?.iter();
@@ -225,7 +225,8 @@ fn a_child_is_as_strict_as_its_parent_or_stricter() {
     for (parent, own, expected) in table {
         let operations = [GrantOperation::CreateGrant, GrantOperation::Encrypt];
         let request = child(&json!(["Encrypt"]), &own);
-        // The source of a parent is also one of the request that makes the child.
+        // If the parent grant requires a source ARN, the CreateGrant request must come from that
+        // source too.
         let wanted = Wanted {
             operation: GrantOperation::CreateGrant,
             context: &[],
