@@ -1,9 +1,9 @@
 //! Access key IDs, and the account that each belongs to.
 //!
-//! As in AWS, an ID is a prefix and 80 bits in Base32: a set bit, the account number in 40 bits, and
-//! 39 random bits. The account of a temporary or deleted key is therefore known without a record.
-//! IDs from a seed or from an earlier version do not have this form, and leave a record when they
-//! are deleted.
+//! As in AWS, an ID is a prefix and 80 bits in Base32: a set bit, the account number in 40 bits,
+//! and 39 random bits. The account of a temporary or deleted key is therefore known without a
+//! record. IDs from a development server's seed or from an earlier release do not have this form,
+//! so a record of the account is stored when one of those keys is deleted.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::Env;
@@ -48,7 +48,8 @@ pub fn account_of(state: &State, id: &str) -> Result<Option<AccountId>, Failure>
     let Some(account) = decode(id) else {
         return Ok(None);
     };
-    // A random ID of an earlier version decodes to an arbitrary number.
+    // An earlier release generated fully random IDs, which decode to an arbitrary number. So the
+    // number counts only if that account exists.
     let exists = state.accounts == AccountRule::Every || state.records.account(&account)?.is_some();
     Ok(exists.then_some(account))
 }

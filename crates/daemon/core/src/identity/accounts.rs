@@ -38,12 +38,13 @@ const SESSIONS_MAX: usize = 16_384;
 /// headers.
 const SESSION_TOKEN_LENGTH_MAX: usize = 32 * 1024;
 
-/// The service that still identifies a session after its role is deleted.
+/// The only service that still accepts a session after its role is deleted, for GetCallerIdentity.
 const IDENTITY_SERVICE: &str = "sts";
 /// The only service that accepts Signature Version 2.
 const LINK_SERVICE: &str = "s3";
 
-/// The account of `test`/`test`, and of every other access key id that is its own secret.
+/// On a development server, the account of the access key `test` with the secret `test`, and of
+/// every other unknown access key ID whose secret equals the ID.
 const DEVELOPMENT_ACCOUNT: &str = "000000000000";
 const DEVELOPMENT_KEY_ID: &str = "test";
 /// The development secret for an access key ID that is an account ID.
@@ -56,8 +57,9 @@ pub const TEMPORARY_PREFIX: &str = "ASIA";
 pub(super) const ID_ALPHABET: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const UNIQUE_ID_RANDOM_LENGTH: usize = 17;
 
-/// Signing keys by the credential of requests: access key, date, Region and service.
-/// A session's key is kept with the SHA-256 of its token, because two sessions can have the same access key ID.
+/// Signing keys by the SigV4 credential of a request, which has its access key ID, date, Region and
+/// service. A session's key is kept with the SHA-256 of its token, because two sessions can have
+/// the same access key ID.
 struct SigningKeys(Cache<Box<str>, (Option<TokenDigest>, Arc<SigningKey>)>);
 
 type TokenDigest = [u8; 32];
@@ -89,7 +91,7 @@ impl Default for SigningKeys {
     }
 }
 
-/// Why a claim could not be verified.
+/// Why a request's [`Claim`], its SigV4 credential and signature, could not be verified.
 pub enum Unverified {
     /// The signature is wrong.
     Refused(AuthFailure),
@@ -125,7 +127,7 @@ pub struct Signers {
     bearers: bearer::Verified,
     /// The last uses of access keys and roles.
     pub uses: CredentialUses,
-    /// The time of the last reset. Sessions that began earlier are invalid.
+    /// The time of a development server's last reset. Sessions that began earlier are invalid.
     since: UnixMillis,
 }
 
@@ -209,8 +211,8 @@ impl Signers {
         }
     }
 
-    /// Verifies an S3 link whose Signature Version 2 covers `message`. Returns the caller, or
-    /// `None` if the access key or session is unknown. The caller's ARN is in the partition of
+    /// Verifies a presigned S3 URL whose Signature Version 2 covers `message`. Returns the caller,
+    /// or `None` if the access key or session is unknown. The caller's ARN is in the partition of
     /// `home`.
     pub async fn verify_link(
         &self,
@@ -276,7 +278,8 @@ impl Signers {
     /// Caches a session whose credentials were verified.
     fn remember_session(&self, session: &Arc<Session>, token: &str) {
         let key_id = &session.record.access_key_id;
-        // An insertion locks the cache's shard exclusively, and a look-up does not.
+        // Look the session up first, because an insertion locks the cache's shard exclusively and a
+        // look-up does not.
         let cached = self.sessions.0.get(key_id);
         if !cached.is_some_and(|(_, cached)| Arc::ptr_eq(&cached, session)) {
             let entry = (token_digest(token), Arc::clone(session));
@@ -292,7 +295,8 @@ impl Signers {
     ) -> Result<Option<Owner>, Failure> {
         let is_development = state.accounts == AccountRule::Every;
         match session_token {
-            // Users of moto set all three credential variables to the same value.
+            // Users of the AWS mock moto set the access key ID, the secret and the session token to
+            // the same value. A development server ignores that token.
             Some(token) if is_development && token == id => {}
             Some(token) => return Ok(self.session(state, id, token)?.map(Owner::Session)),
             None => {}
@@ -365,8 +369,8 @@ async fn verify_message(
     }
 }
 
-/// Derives the signing key. A session whose secret was wrapped under a retired epoch counts as an
-/// unknown access key.
+/// Derives the signing key. A session whose secret was wrapped under a domain key that has since
+/// been retired counts as an unknown access key.
 async fn signing_key(
     state: &State,
     owner: &Owner,
@@ -460,7 +464,8 @@ pub async fn new_secret(
     })
 }
 
-/// Returns the token attributes of a secret access key. `identity` is `ACCOUNT/ACCESS_KEY_ID`.
+/// Returns the attributes with which the key process wraps a secret access key. `identity` is
+/// `ACCOUNT/ACCESS_KEY_ID`.
 fn secret_attributes(identity: &str) -> Attributes<'_> {
     Attributes {
         identity: identity.as_bytes(),

@@ -79,7 +79,8 @@ impl Session {
         })
     }
 
-    /// Returns whether one of its sources has ended since it began.
+    /// Returns whether the session was revoked, by ending one of the credentials or identities that
+    /// it derives from (see `ended_sessions`).
     pub(super) fn is_revoked(&self, records: &Repository) -> Result<bool, Failure> {
         self.validity.has_ended(records, &self.record)
     }
@@ -210,7 +211,8 @@ impl Caller {
     /// Returns the caller of a session whose role was deleted. Returns `None` for other kinds of
     /// session, and for tokens that do not record their role.
     ///
-    /// STS API, GetCallerIdentity, answers such callers. No other service may accept them.
+    /// At AWS, GetCallerIdentity still answers a session whose role was deleted. No service but STS
+    /// may accept this caller.
     pub(crate) fn of_former_role(session: Arc<Session>, region: &Region) -> Option<Self> {
         let record = &session.record;
         let SessionOf::Role(id) = &record.of else {
@@ -264,8 +266,9 @@ impl Caller {
         })
     }
 
-    /// Requires a long-term access key to be active. Sessions are checked by their sources instead,
-    /// and IDs of other forms belong to development servers and services.
+    /// Requires a long-term access key to be active. A session is checked with
+    /// `Session::is_revoked` instead. An ID without the long-term prefix has no record to check,
+    /// because it belongs to a development server's caller or to a service.
     fn require_access_key(&self, records: &Repository) -> Result<(), Failure> {
         if self.session.is_some() || !self.access_key_id.starts_with(LONG_TERM_PREFIX) {
             return Ok(());
@@ -458,9 +461,10 @@ impl Caller {
             .filter(|origin| !origin.starts_with(earlier::SIGN_IN_PREFIX))
     }
 
-    /// Returns the ID that the role sessions which it starts have as their origin: that of its user or
-    /// of the person who signed in, or else the access key ID of the first assumed role in its
-    /// chain. Older tokens name no user.
+    /// Returns the *origin* of the role sessions that this caller starts, which identifies the
+    /// start of their chain. It is the ID of the caller's user, or of the person who signed in. If
+    /// there is neither, it is the access key ID of the first role session in the chain. That also
+    /// applies to older session tokens, which name no user.
     pub fn origin(&self) -> Option<&str> {
         match &self.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => {

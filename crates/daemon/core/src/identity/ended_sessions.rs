@@ -1,9 +1,14 @@
-//! Ends sessions, which are not stored, by their sources (docs/design/authorization.md, "Sessions
-//! and revocation").
+//! Revokes sessions (docs/design/authorization.md, "Sessions and revocation"). Sessions are not
+//! stored, so they are ended through their *sources*: the access keys, users, roles and providers
+//! from which they derive.
 //!
-//! A token names each [`Source`] of its session. Every end of a source gets a *mark* that is higher
-//! than all before it, and a token carries the highest mark at its start. A session has ended if one
-//! of its sources has a higher mark. Unlike a cut-off time, that holds whatever the clocks say.
+//! A session token names each [`Source`] of its session. Whenever a source's sessions are ended,
+//! the source gets a *mark*: a number that is higher than all earlier marks. A token carries the
+//! highest mark that existed when its session began. The session has ended if one of its sources
+//! has a higher mark. Unlike a comparison with a cut-off time, this works even if clocks are wrong.
+//!
+//! A token also names the *right* that each source used to start the next session of the chain,
+//! such as the ID of the role that it assumed. An end can keep the sessions of some rights valid.
 
 pub mod earlier;
 mod sources;
@@ -41,14 +46,15 @@ const REVISION_GROUP: &str = "ended sources";
 /// Sets these records apart from the others in their table.
 const NAME_PREFIX: &[u8] = b"sources";
 
-/// The range of the marks of all sources.
+/// The two marks that apply to all sources: the latest, and the highest that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct MarksRecord {
     /// The mark of the last end.
     #[n(0)]
     latest: Millis,
-    /// The highest mark whose record was deleted. A session that began before that end should have
-    /// expired, and is refused in case a wrong clock or a stale standby has given it more time.
+    /// The highest mark whose record was deleted. A record is deleted when the sessions that began
+    /// before its mark should all have expired. Sessions with a lower mark are refused, in case a
+    /// wrong clock or a stale standby has given them more time.
     #[n(1)]
     forgotten: Millis,
 }
@@ -59,13 +65,14 @@ pub(crate) struct EndedSourceRecord {
     /// See [`SessionSource::name`].
     #[n(0)]
     name: String,
-    /// It is derived from the time, so that marks keep growing after a backup is restored.
+    /// The mark of this end. It is derived from the time, so that marks keep growing even after an
+    /// older backup is restored.
     #[n(1)]
     mark: Millis,
     /// The system time of the end. No decision on a request depends on it.
     #[n(2)]
     ended: Millis,
-    /// When all sessions that it ends have expired.
+    /// The time by which all ended sessions have expired, so that this record can be deleted.
     #[n(3)]
     expires: Millis,
     /// The rights whose sessions remain valid, each with the earliest mark that those sessions may
@@ -91,7 +98,8 @@ impl MarksRecord {
         Ok(stored.map_or(Self::INITIAL, |stored| stored.record))
     }
 
-    /// Reads it for a change, which also repairs it if it is damaged.
+    /// Reads the record in order to replace it. A damaged record reads as the initial one, so the
+    /// change repairs it.
     fn read_for_change(records: &Repository) -> Result<(Expect, Self), Failure> {
         let (expect, marks) = records.read_replaceable::<Self>(&Self::name())?;
         Ok((expect, marks.unwrap_or(Self::INITIAL)))
@@ -123,8 +131,8 @@ impl End {
         Self::except(source, BTreeSet::new())
     }
 
-    /// Ends all sessions of `source`, except those that it started with a right in `kept`. That set
-    /// may have at most [`KEPT_RIGHTS_MAX`] entries.
+    /// Ends all sessions of `source`, except those that `source` started with a right in `kept`.
+    /// That set may have at most [`KEPT_RIGHTS_MAX`] entries.
     pub fn except(source: Source<'_>, kept: BTreeSet<String>) -> Self {
         let name = source.name();
         Self { name, kept }
@@ -133,7 +141,9 @@ impl End {
     fn stage(&self, state: &State, changes: Changes, mark: Millis) -> Result<Changes, Failure> {
         let name = store_name(&self.name);
         let (expect, before) = state.records.read_replaceable::<EndedSourceRecord>(&name)?;
-        // INVARIANT: a right that returns revives no session. A damaged record may have ended any.
+        // INVARIANT: sessions that an earlier end has ended stay ended, even if their right has
+        // been granted again and is kept now. If the earlier record is damaged, it may have ended
+        // any session, so none is kept.
         let earliest = |right: &String| match &before {
             Some(before) => before.kept.get(right).copied().unwrap_or(before.mark),
             None if expect == Expect::Absent => NO_MARK,
@@ -151,10 +161,12 @@ impl End {
     }
 }
 
-/// Adds `ends` to `changes`, at most once. The store must be [able](is_possible) to hold them.
+/// Adds `ends` to `changes`. Call it at most once for each commit. The store must be
+/// [able](is_possible) to hold them.
 ///
-/// A session that starts during that commit can get the new mark while a cache still has its right.
-/// The caller must prevent that, or else call [`end`] afterwards.
+/// A session that starts during that commit can read the new mark, and still be authorized from a
+/// cache that has the revoked right. It would then escape the end. The caller must prevent that, or
+/// else call [`end`] after the commit.
 pub fn stage(state: &State, changes: Changes, ends: &[End]) -> Result<Changes, Failure> {
     let (expect, mut marks) = MarksRecord::read_for_change(&state.records)?;
     let next = Millis(marks.latest.0.saturating_add(1));
@@ -166,13 +178,14 @@ pub fn stage(state: &State, changes: Changes, ends: &[End]) -> Result<Changes, F
     Ok(changes)
 }
 
-/// Returns whether sessions can be ended by their sources. Version 0.7.0 would ignore that.
+/// Returns whether sessions can be ended by their sources. That needs stored version 5, because
+/// release 0.7.0 would ignore the records and keep accepting the sessions.
 pub fn is_possible(records: &Repository) -> Result<bool, Failure> {
     Ok(records.version()? >= StoreVersion::V5)
 }
 
-/// Ends sessions on all nodes. Call it after the change that prevents new ones, if it [is
-/// possible](is_possible).
+/// Ends sessions on all nodes. Call it only if [`is_possible`] returns true, and after the change
+/// that prevents new sessions.
 pub async fn end(state: &State, ends: &[End]) -> Result<(), Failure> {
     let rights = ends.iter().map(|end| end.kept.len()).max().unwrap_or(0);
     let count = (KEPT_RIGHTS_MAX / rights.max(1)).clamp(1, RECORDS_PER_COMMIT);
@@ -190,8 +203,9 @@ pub async fn end(state: &State, ends: &[End]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns whether the last end of `source` covered a session that it started with `right` at the
-/// system time `started`. It serves reports, which have no token.
+/// Returns whether the last end of `source` has ended a session that `source` started with `right`
+/// at the system time `started`. It compares times instead of marks, for reports, which have no
+/// session token.
 pub fn was_ended(
     records: &Repository,
     source: Source<'_>,
@@ -203,7 +217,8 @@ pub fn was_ended(
     }))
 }
 
-/// Returns the mark of the last end of `source`, until the sessions that it has ended have expired.
+/// Returns the mark of the last end of `source`. Returns `None` if there was none, or if its record
+/// was deleted because the ended sessions have expired.
 pub(crate) fn last_mark(
     records: &Repository,
     source: Source<'_>,
@@ -221,7 +236,8 @@ pub async fn forget_expired(state: &State) -> Result<(), Failure> {
     let Some(_lead) = state.lead() else {
         return Ok(());
     };
-    // A development server advances the time of deletions, but not that of sessions.
+    // A development server can advance the clock of deletions without advancing that of sessions.
+    // The earlier clock counts, so that no record is deleted while its sessions are unexpired.
     let now = Millis::from(state.deletion_time().min(state.access_time()));
     let records = &state.records;
     let list = |after: Option<&Cursor>, limit| {
@@ -241,7 +257,8 @@ pub async fn forget_expired(state: &State) -> Result<(), Failure> {
         }
         marks.latest = marks.latest.max(marks.forgotten);
         match records.commit(marks.stage(changes, expect)).await {
-            // A source was ended meanwhile. The next round deletes the others.
+            // A conflict means that a source was ended meanwhile. The next round deletes this
+            // chunk's records.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => return Err(failure),
         }
@@ -263,7 +280,8 @@ impl Validity {
         if session.sources.is_none() && earlier::has_ended(records, session)? {
             return Ok(true);
         }
-        // INVARIANT: read before the records, because a commit raises it after they have changed.
+        // INVARIANT: the revision is read before the records. A commit raises it only after it has
+        // changed them, so a result from old records is never cached under the new revision.
         let revision = records.revision(REVISION_GROUP).wrapping_add(1);
         if self.0.load(Ordering::Relaxed) == revision {
             return Ok(false);
@@ -287,7 +305,8 @@ fn have_ended(records: &Repository, sources: &SessionSources) -> Result<bool, Fa
             return Ok(true);
         }
     }
-    // INVARIANT: read last, so that it covers a record that was deleted meanwhile.
+    // INVARIANT: `forgotten` is read last. If a source's record was deleted during the loop above,
+    // `forgotten` then already includes its mark.
     Ok(sources.mark < MarksRecord::read(records)?.forgotten)
 }
 

@@ -2,7 +2,7 @@
 //! from files or from [`discovery`].
 //!
 //! The configuration sets a provider's audiences for all accounts. An account that creates the
-//! provider in IAM sets its own instead.
+//! provider in IAM sets its own audiences instead.
 
 pub mod discovery;
 mod jwk;
@@ -155,8 +155,9 @@ impl<'t> Unverified<'t> {
         })
     }
 
-    /// Applies the rules of the Vault port, if there are its `audiences`: they add to those of the
-    /// server's providers, and one of a token's several audiences suffices.
+    /// Applies the rules of the Vault port if `audiences` is `Some`. They are then accepted in
+    /// addition to the audiences that the server has for the provider, and a token with several
+    /// audiences needs only one that is accepted.
     pub(crate) fn with_vault_audiences(mut self, audiences: Option<&'t [String]>) -> Self {
         self.vault_audiences = audiences;
         self
@@ -169,7 +170,7 @@ impl<'t> Unverified<'t> {
 }
 
 impl Providers {
-    /// Returns the one provider that `record` describes. Nothing is sent yet.
+    /// Returns a list with only the provider that `record` describes. Its keys are not fetched yet.
     pub fn of_record(record: &AddedProviderRecord) -> Result<Self, InvalidProvider> {
         let (mut providers, audiences) = (Self::default(), record.audiences.clone());
         match &record.keys {
@@ -235,14 +236,16 @@ impl Providers {
         let Unverified { token, issuer, .. } = Unverified::read(token).ok()?;
         let discovery = self.discovery(&issuer)?;
         let keys = discovery.keys();
-        // A provider can replace a key that has no ID, or reuse the ID.
+        // Finding a key is not enough, because a provider can replace a key that has no ID, or
+        // reuse an ID for a new key. So the signature is verified too.
         let key = token.key_among(&keys);
         key.is_none_or(|key| token.verify(key).is_err())
             .then_some(discovery)
     }
 
     /// Refreshes the keys of the token's issuer if they do not verify it. Errors:
-    /// IDPCommunicationError if the rate limit prevents that, because the token may be valid.
+    /// IDPCommunicationError if the rate limit prevents a refresh. The token may be valid, and
+    /// clients retry that error.
     pub async fn refresh_for(&self, token: &str) -> Result<(), Refusal> {
         if let Some(discovery) = self.discovery_without_key(token)
             && !discovery.refresh_if_allowed().await
@@ -332,7 +335,8 @@ impl Providers {
             .verify(key)
             .map_err(|_| invalid(text::WRONG_TOKEN_SIGNATURE))?;
         check_times(&token, now)?;
-        // An account that has its own list accepts no other audience.
+        // An account that has registered its own client IDs does not accept the Vault port's
+        // audiences. The empty list still allows tokens with several audiences.
         let further = match registration {
             Registration::None => vault_audiences,
             Registration::ClientIds(_) | Registration::Deleted => {
@@ -365,7 +369,8 @@ fn audience(
     };
     let meant = match (party, audiences.as_slice()) {
         ("", [only]) => Some(*only),
-        // Trust policies see one audience, so the order in the token must not choose it.
+        // Trust policies see only one audience. It is chosen by the order of the accepted
+        // audiences, so that the order in the token cannot affect authorization.
         ("", several) if further.is_some() => {
             let mut all = known.iter().chain(further.unwrap_or_default());
             let found = all.find(|known| several.contains(&known.as_str()));

@@ -167,7 +167,8 @@ pub(crate) struct Reader<'r> {
     pub records: &'r Repository,
     pub account: AccountId,
     pub partition: &'r str,
-    /// Never present for the decision on a request.
+    /// Entities that stand in for the stored ones, to analyze a change before its commit. It is
+    /// always `None` when a request is authorized.
     pub uncommitted: Option<&'r Uncommitted>,
 }
 
@@ -306,7 +307,7 @@ impl<'r> Reader<'r> {
         Ok(Some(policies))
     }
 
-    /// An attached policy, which cannot have been deleted.
+    /// Returns an attached policy. It cannot have been deleted, so a missing one is an error.
     fn managed<P: for<'f> From<Found<'f>>>(
         &self,
         reference: &PolicyReference,

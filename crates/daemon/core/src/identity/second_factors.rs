@@ -1,7 +1,7 @@
 //! MFA devices and the verification of their codes. Seeds stay in the key process.
 //!
-//! A code is valid once, and repeated wrong codes lock a device for a while. Both facts are durable
-//! before the caller learns whether a code was right.
+//! A code is valid once, and repeated wrong codes lock a device for a while. The use of a code and
+//! the count of wrong codes are stored durably before the caller learns whether a code was right.
 
 use std::time::Duration;
 
@@ -174,7 +174,8 @@ pub async fn verify(
         let device = device_of(state, caller, serial_number)?;
         let device = device.ok_or_else(|| denied(text::UNKNOWN_DEVICE))?;
         match verify_once(state, &device, code).await {
-            // Another request used the device, or its token was rewrapped.
+            // Another request used the device, or the device's seed was encrypted again under
+            // another domain key.
             Err(failure @ (Failure::Conflict | Failure::Stale(_))) => met = failure,
             ended => return ended.map(Some),
         }

@@ -11,11 +11,12 @@ use crate::failure::Failure;
 use crate::identity::Caller;
 use crate::state::State;
 
-/// The maximum number of verified tags that are remembered.
+/// The most verified tokens that are cached.
 const VERIFIED_MAX: usize = 16_384;
 
-/// The digests of verified tags, each with its message and wrapped secret. They save a request its
-/// call of the key process, and say nothing of whether the credentials are still valid.
+/// A cache of verified tokens. Each entry is the digest of a token's authentication tag, its
+/// message and the wrapped secret. A hit saves a call of the key process, but does not show that
+/// the credentials are still valid.
 pub(super) struct Verified(Cache<TokenDigest, ()>);
 
 impl Default for Verified {
@@ -37,7 +38,8 @@ impl Verified {
         token: &BearerToken<'_>,
     ) -> Result<bool, Failure> {
         let (message, tag) = (token.message(), token.tag.expose().as_slice());
-        // No message has a line break, so the parts cannot be split in another way.
+        // The tag has a fixed length and no message has a line break, so different parts cannot
+        // produce the same input of the hash.
         let digest = sha256(&[tag, message.as_bytes(), b"\n", secret]);
         if self.0.get(&digest).is_some() {
             return Ok(true);
@@ -54,8 +56,8 @@ impl Verified {
 }
 
 impl Signers {
-    /// Returns the principal whose token this is, or `None` if the token is not valid. It counts as
-    /// a use of `service`.
+    /// Returns the principal whose token this is, or `None` if the token is not valid. A valid
+    /// token is recorded as a use of its access key or role for `service`.
     pub async fn verify_bearer(
         &self,
         state: &State,
@@ -97,7 +99,7 @@ impl Signers {
             .await
         {
             Ok(true) => {}
-            // The epoch that wrapped the session's secret is retired.
+            // `Stale` means that the domain key that wrapped the session's secret has been retired.
             Ok(false) | Err(Failure::Stale(_)) => return Ok(None),
             Err(failure) => return Err(failure),
         }

@@ -1,5 +1,6 @@
-//! The tokens and records of stored versions before 5. Those tokens name only an
-//! [origin](crate::identity::Caller::origin), and a root's count of resets.
+//! Ends the sessions whose tokens were issued before stored version 5. Those tokens name no
+//! sources. They name only an [origin](crate::identity::Caller::origin) or, for a root, how often
+//! the root's credentials had been reset.
 //!
 //! Nothing here is written once the store has version 5.
 
@@ -18,7 +19,7 @@ use crate::storage::repository::{Changes, Repository};
 use crate::storage::session_source::SessionSource;
 
 const CACHE_GROUP: &str = "ended sessions";
-/// Begins the origin of a person who signs in through an identity provider.
+/// The prefix of the origin of a person who signs in through an identity provider.
 pub(in crate::identity) const SIGN_IN_PREFIX: &str = "sso/";
 const ORIGINS_PER_COMMIT: usize = 128;
 
@@ -26,8 +27,8 @@ const ORIGINS_PER_COMMIT: usize = 128;
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EndedSessionsRecord {}
 
-/// Ends the role sessions of `origins`. For a user, that takes effect with its deletion, so that
-/// it can still assume roles if its removal is abandoned.
+/// Ends the role sessions of `origins`. If an origin is a user, this takes effect only once the
+/// user is deleted, so that the user can still assume roles if its removal is abandoned.
 pub async fn end(records: &Repository, origins: &BTreeSet<String>) -> Result<(), Failure> {
     let mut unmarked = Vec::new();
     for origin in origins {
@@ -47,8 +48,10 @@ pub async fn end(records: &Repository, origins: &BTreeSet<String>) -> Result<(),
     Ok(())
 }
 
-/// Returns the origin of the sessions that `person` starts through an identity provider from now on.
-/// It counts the earlier removals, so that a person who returns can sign in, whatever the clocks say.
+/// Returns the origin of the sessions that `person` starts through an identity provider from now
+/// on. An ended origin stays ended, so the origin contains the number of times that the person was
+/// removed. A person who returns thus gets a new origin and can sign in, without any comparison of
+/// times.
 pub fn origin_of_person(
     records: &Repository,
     account: AccountId,
@@ -79,7 +82,8 @@ pub(in crate::identity) fn origin(session: &SessionRecord) -> Option<&str> {
     session.started_by.as_deref().or(own)
 }
 
-/// Returns whether `session` ended before the store had version 5.
+/// Returns whether `session` was ended by the means of stored versions before 5: through its
+/// origin, or by a reset of its root.
 pub(super) fn has_ended(records: &Repository, session: &SessionRecord) -> Result<bool, Failure> {
     if let Some(origin) = origin(session) {
         return has_origin_ended(records, origin);
@@ -90,7 +94,8 @@ pub(super) fn has_ended(records: &Repository, session: &SessionRecord) -> Result
     Ok(session.root_resets != records.root_resets(account)?)
 }
 
-/// Returns every source that `session` may have. A chain counts as one step from its origin.
+/// Returns every source that `session` may have. The token does not name the intermediate roles of
+/// a chain, so its origin is treated as having assumed the session's role directly.
 pub(super) fn sources_of(session: &SessionRecord) -> Vec<SessionSource> {
     let of_user = |id: &str, right: &str| {
         vec![
@@ -133,7 +138,8 @@ pub(super) fn sources_of(session: &SessionRecord) -> Vec<SessionSource> {
 }
 
 fn is_marked(records: &Repository, origin: &str) -> Result<bool, Failure> {
-    // Every call of such a session checks this, so the absence of a record is cached too.
+    // Every call of a session without sources checks this, so the absence of a record is cached
+    // too.
     let cached = records.member(CACHE_GROUP, origin.as_bytes(), || {
         let found = records.read::<EndedSessionsRecord>(&store_name(origin))?;
         Ok(Some(found.is_some()))

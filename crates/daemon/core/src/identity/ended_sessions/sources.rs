@@ -22,7 +22,7 @@ pub const OWN_SESSION: &str = "self";
 /// other in a cycle do not lengthen the list.
 const SOURCES_MAX: usize = 128;
 
-/// Something from which sessions derive.
+/// A credential or identity from which sessions derive.
 #[derive(Clone, Copy)]
 pub enum Source<'s> {
     /// A long-term access key, by its ID.
@@ -39,7 +39,8 @@ pub enum Source<'s> {
     Person(AccountId, &'s str),
     /// A role session whose token names no sources, by its access key ID.
     EarlierSession(&'s str),
-    /// The access key behind such a token, which can be any key of the user with this unique ID.
+    /// The unknown access key behind a token that names no sources. It stands for any key of the
+    /// user with this unique ID.
     UnnamedAccessKey(&'s str),
     /// The unknown identity provider that may have started the role chain of a token that names no
     /// sources. It stands for any provider.
@@ -64,7 +65,7 @@ impl Source<'_> {
         }
     }
 
-    /// Returns whether the session of `caller` derives from it.
+    /// Returns whether the session of `caller` derives from this source.
     pub fn is_behind(self, caller: &Caller) -> bool {
         let (name, session) = (self.name(), caller.session.as_ref());
         session.is_some_and(|session| {
@@ -81,8 +82,9 @@ impl Source<'_> {
     }
 }
 
-/// Returns the sources of a session that `caller`, or else `web_identity`, is about to start, if
-/// the store can end sessions by source. `role` is the role that it assumes.
+/// Returns the sources of a session that is about to start, or `None` if the store cannot end
+/// sessions by source. `web_identity` starts the session if it is given, and otherwise `caller`
+/// does. `role` is the role that is assumed.
 ///
 /// INVARIANT: the call is authorized again after this function returns. A source gets its mark (see
 /// the parent module) only after the change that revokes its right. If the new session already
@@ -111,7 +113,9 @@ pub fn sources_for(
     } else {
         match &caller.session {
             Some(parent) => {
-                // INVARIANT: `mark` is not that of the parent's end, which the caches may still lack.
+                // INVARIANT: the new session must not carry the mark with which its parent was
+                // ended, or it would outlive that end. The caches may not show the end yet, so the
+                // parent is checked against the store, after `mark` was read.
                 let inherited = of(&parent.record);
                 if have_ended(records, &inherited)? {
                     return Err(refuse(QueryException::AccessDenied));

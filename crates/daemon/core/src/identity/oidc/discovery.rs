@@ -1,7 +1,7 @@
 //! The current keys of a provider, and when to fetch them (OpenID Connect Core §10.1.1).
 //!
-//! One task per provider fetches, in numbered rounds. A request can ask for a round and wait for
-//! it, but supplies no part of any address.
+//! One task per provider fetches, in numbered rounds. A client's request can ask for a round and
+//! wait for it, but cannot influence which URLs are fetched.
 
 mod fetch;
 pub mod token_review;
@@ -24,10 +24,12 @@ pub use strongroom_aws::strongroom::sign_in::Metadata;
 
 /// The default time between two refreshes.
 pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
-/// For this long after such a request or a failure, unauthenticated callers cause no round.
+/// Unauthenticated callers can cause no round for this long after one of them has caused a round,
+/// or after a round has failed.
 const REQUEST_PAUSE: Duration = Duration::from_secs(10);
 const WAIT_MAX: Duration = Duration::from_secs(15);
-/// Further requests do not wait, so that a slow provider cannot occupy all connections.
+/// The most requests that wait for a round. Further requests do not wait, so that a slow provider
+/// cannot occupy all connections.
 const WAITERS_MAX: usize = 128;
 
 /// Reads a secret from its file, which may be replaced while the server runs.
@@ -52,12 +54,13 @@ pub struct Discovery {
     /// Its settings.
     pub options: Options,
     keys: ArcSwap<Vec<Key>>,
-    /// On a standby, the set that it last saw in the main site's store.
+    /// On a standby, the JWK set that was last read from the main site's store.
     main_site_set: ArcSwapOption<String>,
     metadata: ArcSwapOption<Metadata>,
     rounds: watch::Sender<Rounds>,
     waiters: Semaphore,
-    /// Held during a round, so that one from before sealing cannot outlast a later one.
+    /// Held during a round. A round that began before the server was sealed may still run after
+    /// unsealing, and must not overwrite the keys of a later round.
     running: Arc<Mutex<()>>,
     reviews: token_review::Reviews,
 }
@@ -73,7 +76,7 @@ struct Rounds {
 }
 
 impl Discovery {
-    /// Returns a provider without keys. Nothing is sent yet.
+    /// Returns a provider without keys. They are not fetched yet.
     pub fn new(options: Options) -> Self {
         Self {
             options,
@@ -93,7 +96,7 @@ impl Discovery {
     }
 
     /// Waits for a refresh, if one has been requested or the rate limit allows one. Returns false
-    /// if there is none.
+    /// if the rate limit prevents a refresh.
     pub async fn refresh_if_allowed(&self) -> bool {
         let mut is_requested = false;
         self.rounds.send_if_modified(|rounds| {
@@ -140,8 +143,9 @@ impl Discovery {
         self.keys.store(Arc::default());
     }
 
-    /// Drops the keys that the main site's `set` lacks, once for each new set. It adds none, because
-    /// this server may have seen their withdrawal first; the next round shows which is newer.
+    /// On a standby, drops the keys that the main site's JWK `set` lacks, once for each new set.
+    /// Keys that only `set` has are not added, because the provider may have withdrawn them and
+    /// this server may have seen that first. A round is requested, which fetches the current keys.
     pub(crate) fn narrow(&self, set: String) {
         let set = Arc::new(set);
         if self.main_site_set.swap(Some(Arc::clone(&set))).as_ref() == Some(&set) {
@@ -153,7 +157,8 @@ impl Discovery {
         self.request();
     }
 
-    /// Forgets the keys, so that tokens wait for the next round, or takes those of `predecessor`.
+    /// Replaces the keys with those of `predecessor`, and requests a round. Without a predecessor
+    /// no keys are left, so tokens wait for that round.
     pub(crate) fn reset(&self, predecessor: Option<&Self>) {
         self.keys
             .rcu(|_| predecessor.map(Self::keys).unwrap_or_default());
@@ -209,7 +214,7 @@ impl Discovery {
     async fn wait_for_requested(&self) {
         let round = self.rounds.borrow().requested;
         let finished = self.wait_until(move |rounds| rounds.finished >= round);
-        // The caller then goes on with the present keys.
+        // After a timeout, the caller continues with the present keys.
         let _late = timeout(WAIT_MAX, finished).await;
     }
 

@@ -97,7 +97,7 @@ pub(super) fn read_set(bytes: &[u8]) -> Result<Vec<Key>, InvalidProvider> {
     }
     let mut keys = Vec::new();
     for key in items.iter().filter_map(read) {
-        // A token that matches two entries is refused as ambiguous.
+        // Duplicates are dropped, because a token that matches two entries is refused as ambiguous.
         if !keys.contains(&key) {
             keys.push(key);
         }

@@ -119,8 +119,8 @@ impl WebIdentity {
         })
     }
 
-    /// Returns how audit records name the person, unless the session's name already does. A client
-    /// can choose any name.
+    /// Returns how audit records name the person, unless the session's name already does. The
+    /// client can choose any session name, so that name alone does not identify the person.
     pub fn person_behind(&self, session_name: &str) -> Option<String> {
         let person = self.person()?;
         (strongroom_audit::cloudtrail::session_name(person) != session_name)
@@ -168,7 +168,10 @@ impl WebIdentity {
             .iter()
             .filter(|(claim, _)| folded(claim) == name);
         let first = named.clone().next();
-        // A second spelling must not stand in for a claim that the token only refers to.
+        // A token can state that a claim's value is kept elsewhere (`names::is_withheld`). The
+        // value is then undetermined, unless the token also has exactly one claim of that name,
+        // ignoring case, and it is not null. Neither a null nor several spellings may stand in for
+        // the real value.
         let is_plain = named.clone().count() == 1 && !matches!(first, Some((_, Json::Null)));
         if !is_plain && names::is_withheld(&self.claims, name) {
             return Some(Err(Undetermined));
@@ -188,7 +191,8 @@ fn values_of<'j>(value: &'j Json<'_>) -> Values<'j> {
         Json::Bool(true) => Values::One("true".into()),
         Json::Bool(false) => Values::One("false".into()),
         Json::Array(items) => {
-            // An item without a value must not hide the others from a Deny.
+            // Items that policies cannot compare, such as null or an object, are skipped. Dropping
+            // the whole list instead would hide the other items from a Deny.
             let texts = items.iter().filter_map(|item| match values_of(item) {
                 Values::One(text) => Some(text),
                 Values::Absent | Values::Many(_) | Values::Spellings(_) => None,

@@ -32,7 +32,7 @@ impl fmt::Display for FetchError {
 
 impl Discovery {
     /// Returns whether the server may call a URL from the metadata. Only a provider that is itself
-    /// reached over plain HTTP, and so on this machine, may name such URLs.
+    /// reached over plain HTTP, and so on this machine, may name plain HTTP URLs.
     pub fn may_call(&self, url: &str) -> bool {
         secure_origin(url).is_ok_and(|origin| {
             origin.starts_with("https:") || self.options.url.starts_with("http:")
@@ -79,7 +79,9 @@ impl Discovery {
         if self.options.token.is_none() {
             return Some(named.to_owned());
         }
-        // Kubernetes names the address of one API server, but serves the keys at every address.
+        // The bearer token may go only to the configured origin, so the keys are fetched there.
+        // That works for Kubernetes, whose `jwks_uri` names one API server, but which serves the
+        // keys at every address.
         let origin = secure_origin(&self.options.url).ok()?;
         Some(format!("{origin}{}", target_of(named)))
     }

@@ -1,7 +1,8 @@
 //! Asks a Kubernetes API server whether the pod and the service account of a token still exist
 //! (Kubernetes API, TokenReview).
 //!
-//! Only a provider with a `token_file` is asked, at the address that gets that token anyway.
+//! Only a provider with a `token_file` is asked. The request goes to the origin of its metadata
+//! URL, which already receives the bearer token from that file.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,11 +26,12 @@ const REVIEWS_MAX: usize = 64;
 /// The result of a token review.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Review {
-    /// The API server accepts it.
+    /// The API server accepts the token.
     Confirmed,
-    /// The API server refuses it.
+    /// The API server refuses the token.
     Rejected,
-    /// There are too many reviews. A client can cause that, so it must not pass for an outage.
+    /// There are too many reviews. A client can cause that, so it must not be treated as an outage
+    /// of the API server.
     Busy,
     /// The API server is unknown, does not answer, or does not let this server ask.
     Unavailable,
@@ -65,7 +67,8 @@ struct Request<'r> {
 #[derive(Serialize)]
 struct Spec<'s> {
     token: &'s str,
-    /// By default, those of the API server.
+    /// The audience that the token must have. If it is omitted, the API server expects its own
+    /// audiences.
     #[serde(skip_serializing_if = "Option::is_none")]
     audiences: Option<[&'s str; 1]>,
 }
@@ -77,14 +80,14 @@ struct Response {
 
 #[derive(Deserialize)]
 struct Status {
-    /// Kubernetes omits it if it is false.
+    /// Kubernetes omits this member if it is false.
     #[serde(default)]
     authenticated: bool,
 }
 
 impl Discovery {
-    /// Asks about a `token` of this provider for `audience`. Verify the token first, so that
-    /// strangers cause no request.
+    /// Asks about a `token` of this provider for `audience`. Verify the token's signature first, so
+    /// that unauthenticated clients cannot cause requests to the API server.
     pub async fn review(&self, token: &str, audience: &str) -> Review {
         self.run_review(Some((token, audience))).await
     }
@@ -103,7 +106,8 @@ impl Discovery {
         }
     }
 
-    /// `subject` is a token and its audience, by default those of this server.
+    /// Reviews `subject`, a token with its audience. Without one, it reviews this server's own
+    /// token.
     async fn run_review(&self, subject: Option<(&str, &str)>) -> Review {
         let Some(own_token) = &self.options.token else {
             return Review::Unavailable;
@@ -113,7 +117,8 @@ impl Discovery {
         };
         let result = self.ask(own_token, subject).await;
         if result == Ok(Review::Busy) {
-            // The API server has not shown that it would review the token.
+            // A throttled request shows neither that reviews work nor that they fail, so the
+            // recorded fault stays unchanged.
             return Review::Busy;
         }
         let fault = result.as_ref().err().cloned().map(Arc::new);
@@ -142,7 +147,7 @@ impl Discovery {
         ))
     }
 
-    /// The error is a cause for the log.
+    /// Sends one TokenReview request. The error is a text for the log.
     async fn ask(
         &self,
         own_token: &ReadSecret,

@@ -1,5 +1,6 @@
-//! Refuses claims that were meant to bind a session, but that nothing would read. Ignoring one
-//! would lift a limit, or bypass a Deny on a tag.
+//! Refuses claims that look like one of AWS's claims for limiting or tagging a session (a *binding*
+//! claim), but that STS would not read, for example because of a misspelled name. Ignoring such a
+//! claim would lift a limit, or bypass a Deny on a tag.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::json::Json;
@@ -19,7 +20,8 @@ const KNOWN: [&str; 6] = [
     SESSION_DURATION_CLAIM,
     SESSION_NAME_CLAIM,
 ];
-/// How the paths of binding claims begin, without case and punctuation.
+/// The prefixes of the names of binding claims after `aws.amazon.com/`, in lowercase and without
+/// punctuation.
 const STEMS: [&str; 8] = [
     "tag",
     "principaltag",
@@ -40,7 +42,8 @@ pub(super) fn check(claims: &Claims) -> Result<(), Refusal> {
             return Err(rejected_because(name, reason));
         }
     }
-    // OpenID Connect Core §5.6.2: these claims have their values elsewhere.
+    // OpenID Connect Core §5.6.2: `_claim_names` lists the claims whose values are outside the
+    // token.
     for name in member_names(claim(claims, "_claim_names")) {
         if resembles_binding_claim(name) {
             return Err(rejected_because(

@@ -13,7 +13,8 @@ use super::{Claims, TAGS_CLAIM, claim, items_of, rejected_because, shaped};
 pub(super) const FLAT_TAG_PREFIX: &str = "https://aws.amazon.com/tags/principal_tags/";
 pub(super) const FLAT_TRANSITIVE_CLAIM: &str = "https://aws.amazon.com/tags/transitive_tag_keys";
 
-/// The tags of the claims so far. The errors of its methods are reasons for the client.
+/// The tags from the claims that have been read so far. Its methods fail with a reason to show to
+/// the client.
 #[derive(Default)]
 struct Collected<'c> {
     pairs: Vec<(&'c str, &'c str)>,
@@ -68,8 +69,9 @@ fn flat_text<'c>(value: &'c Json<'_>) -> Option<&'c str> {
 }
 
 impl<'c> Collected<'c> {
-    /// Providers send a fixed list, but omit the tags that a user lacks. Keys that were joined with
-    /// spaces stay, so that STS refuses them.
+    /// Drops the transitive keys that name no tag. Providers send a fixed list of transitive keys,
+    /// but omit the tags that a user lacks. An entry that joins several keys with spaces is kept,
+    /// so that STS refuses it instead of silently ignoring those keys.
     fn drop_unused_transitive(&mut self) {
         let is_tag = |key: &str| self.pairs.iter().any(|(tag, _)| folded(tag) == folded(key));
         if let Some(keys) = &mut self.transitive {
