@@ -1,5 +1,5 @@
-//! The harm that an operation can do, as its row of a [`table!`](crate::table) declares it. Webhooks
-//! receive these as events (docs/design/notifications.md).
+//! The harm that an operation can do, as its row of a [`table!`](crate::table) declares it.
+//! Webhooks receive each harm as an event (docs/design/notifications.md).
 //!
 //! INVARIANT: a description comes from an audit record, a name or a policy, none of which holds a
 //! secret value or token.
@@ -13,7 +13,7 @@ mod subject;
 use crate::catalog::Task;
 pub use subject::{Description, NAMES_SHOWN_MAX, Subject, enumerate, inline_policy, quote};
 
-/// The kind of the changes that only the daily summary lists.
+/// The [`Declaration::kind`] of the changes that only the daily summary lists.
 pub const ROUTINE: &str = "routine";
 
 /// A routine grant of access within the account.
@@ -22,7 +22,7 @@ pub const ROUTINE_REACH: Declaration = Declaration::routine(Harm::Reachable, any
 pub const ROUTINE_LOSS: Declaration = Declaration::routine(Harm::Unusable, any_change);
 /// The deletion of something that holds no key or value.
 pub const ROUTINE_DELETION: Declaration = Declaration::routine(Harm::Destroyed, any_change);
-/// The read of a secret value. It has to be subscribed to by name.
+/// The read of a secret value. A webhook receives it only if its subscription names this event.
 pub const VALUE_READ: Declaration = Declaration {
     urgency: Urgency::OnRequest,
     ..Declaration::without_harm("value_read", |_| {
@@ -33,11 +33,11 @@ pub const VALUE_READ: Declaration = Declaration {
 /// The three kinds of harm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
-    /// Something is gone, or will be.
+    /// A resource has been deleted, or will be.
     Destroyed,
-    /// Something still exists, but calls that worked now fail.
+    /// A resource still exists, but calls that worked now fail.
     Unusable,
-    /// Somebody new can reach something, or administer the account.
+    /// A principal has gained access to a resource, or can now administer the account.
     Reachable,
 }
 
@@ -60,7 +60,8 @@ pub struct Declaration {
     pub kind: &'static str,
     pub harm: Option<Harm>,
     pub urgency: Urgency,
-    /// INVARIANT: all declarations of an operation that have a search have the same.
+    /// INVARIANT: if several declarations of an operation have a search, it is the same function,
+    /// because only one search runs for each call.
     pub search: Option<Search>,
     includes_failures: bool,
     describe: Describe,
@@ -69,11 +70,12 @@ pub struct Declaration {
 /// Returns `None` if the call has not done this harm.
 pub type Describe = fn(&Subject<'_>) -> Option<Description>;
 
-/// Judges a change by its outcome, which can take many reads. It runs once before the commit, and
-/// its result is [`Subject::found`].
+/// Examines the state that a change will produce, which can take many reads. The search runs once
+/// before the commit, and its result is [`Subject::found`].
 pub type Search = for<'s> fn(&'s Subject<'s>) -> Task<'s, Option<Description>>;
 
-/// The declarations for audit records without a row, such as those of timers, by operation.
+/// The declarations for audit records that belong to no row of a `table!`, such as the records of
+/// timers. Each list is paired with the operation name in those records.
 pub type Events = &'static [(&'static str, &'static [Declaration])];
 
 impl Harm {
@@ -115,7 +117,7 @@ impl Declaration {
         }
     }
 
-    /// Declares a change that belongs to an ordinary day.
+    /// Declares a routine change, which only the daily summary lists.
     pub const fn routine(harm: Harm, describe: Describe) -> Self {
         Self {
             urgency: Urgency::Routine,
@@ -123,7 +125,7 @@ impl Declaration {
         }
     }
 
-    /// Lets it describe failed calls too.
+    /// Makes the declaration apply to failed calls too.
     pub const fn including_failures(mut self) -> Self {
         self.includes_failures = true;
         self

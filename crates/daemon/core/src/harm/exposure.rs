@@ -1,5 +1,6 @@
 //! Finds the policies and grants that let another account, or everybody, do more with a resource.
-//! The policies of outsiders are unknown, so it can report too much, but not too little.
+//! Those principals are called *outsiders* here. Their own policies are unknown, so this module can
+//! report access that does not exist, but never misses any.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use super::subject::{Subject, enumerate};
 use crate::identity::show;
 use crate::unsealed::Core;
 
-/// The kind of these events.
+/// The name of the event for a resource that was opened to an outsider.
 pub const OPENED: &str = "resource_opened";
 
 /// The parameters that hold the policy of a resource.
@@ -26,7 +27,7 @@ const DOCUMENTS: [&str; 5] = [
 /// The condition keys that equal the caller's account.
 const ACCOUNT_KEYS: [&str; 2] = ["aws:PrincipalAccount", "kms:CallerAccount"];
 const EVERYBODY: &str = "everybody";
-/// A key with more grants counts as having one for an outsider.
+/// The most grants that are read. A key with more is assumed to have a grant for an outsider.
 const GRANTS_READ_MAX: usize = 1000;
 
 /// Describes the outsiders to whom the call's policy allows more than the stored `former` one.
@@ -114,7 +115,9 @@ fn new_outsiders(
         if conditions.iter().any(|one| confines_to(owner, one)) {
             continue;
         }
-        // A service assumes a role only for a caller who may pass it.
+        // A service principal can act for other accounts, unless a condition names the source.
+        // Trust policies, which have no Resource, are exempt: a service assumes a role only for a
+        // caller who may pass that role.
         if statement.resources.is_some() && !conditions.iter().any(|one| has_source(owner, one)) {
             let services = named.iter().filter_map(|one| service(one));
             outsiders.extend(services.map(|name| format!("other accounts through {name}")));
@@ -129,7 +132,8 @@ fn new_outsiders(
     outsiders
 }
 
-/// Returns the other accounts that hold a grant on the call's key, which a Deny no longer limits.
+/// Returns the other accounts that hold a grant on the call's key, and to which a Deny of the
+/// former policy no longer applies.
 fn freed_grantees(subject: &Subject<'_>, former: Option<&Policy>, new: &Policy) -> Vec<String> {
     let (core, owner) = (subject.core, subject.owner());
     let lifted = unmatched(Effect::Deny, former, Some(new), owner);
@@ -171,8 +175,8 @@ fn is_provider(principal: &Principal) -> bool {
     matches!(principal, Principal::Federated(_))
 }
 
-/// Returns the name of a service principal that acts for any account, which excludes the disk
-/// service.
+/// Returns the name of an AWS service principal, which can act for any account. Strongroom's disk
+/// service cannot, and its name has another domain.
 fn service(principal: &Principal) -> Option<&str> {
     match principal {
         Principal::Service(name) if name.ends_with(".amazonaws.com") => Some(name),
@@ -230,7 +234,8 @@ fn outsider(core: Option<&Core>, owner: AccountId, principal: &Principal) -> Opt
     }
 }
 
-/// A record that cannot be read leaves the principal an outsider.
+/// Returns the account of the user or role with this unique ID. Returns `None` if its record is
+/// missing or unreadable, and the principal then counts as an outsider.
 fn account_of(core: &Core, id: &str) -> Option<AccountId> {
     let id = id.split(':').next()?;
     match core.records.user_with_id(id).ok()? {

@@ -24,7 +24,8 @@ use crate::threads::aside::aside;
 
 /// A placeholder for the name of any user or session. No real one can have this name.
 pub const ANYBODY: &str = "#anybody";
-/// The cost of a decision, in comparisons of two names.
+/// The cost of one policy decision in a [`Budget`], whose unit is a cheap step such as the
+/// comparison of two names.
 const DECISION_COST: usize = 64;
 /// The most decisions for one change.
 const DECISIONS_MAX: usize = 1_000_000;
@@ -53,7 +54,8 @@ pub struct Principal {
     pub tags: Option<Vec<TagRecord>>,
     pub policies: Policies<Named>,
     account: AccountId,
-    /// The ARN and the ID of a role's session, or of a caller that is not stored.
+    /// The ARN and the unique ID of the session, for a role. For a principal that is not stored,
+    /// they are placeholders.
     session: (String, String),
 }
 
@@ -97,7 +99,8 @@ pub enum Unchecked {
 struct Keys<'k>(&'k Principal, &'k Request<'k>);
 
 impl<'a> Account<'a> {
-    /// Returns the caller's account as it is stored, if the call changes anything.
+    /// Returns the caller's account as it is before the change, or `None` if the call commits no
+    /// change.
     pub fn of(subject: &Subject<'a>) -> Option<Self> {
         Some(Self {
             records: &subject.core?.records,
@@ -136,7 +139,7 @@ impl<'a> Account<'a> {
         })
     }
 
-    /// Returns any session of `role`.
+    /// Returns a principal that stands for any session of `role`.
     pub fn role(&self, role: &Role) -> Result<Principal, Failure> {
         let entity = &role.record.entity;
         let session = session_arn(self.partition, entity, ANYBODY);
@@ -197,8 +200,9 @@ impl Principal {
         identity.any(|named| named.policy.could_allow(action))
     }
 
-    /// Returns whether `request` can be allowed in a case in which `former`, the earlier principal
-    /// and request, was denied.
+    /// Returns whether `request` can now be allowed for some values of the condition keys for which
+    /// it was denied before. `former` is the principal and the request before the change, or `None`
+    /// if there was no earlier form.
     pub fn gains(&self, request: &Request<'_>, former: Option<(&Self, &Request<'_>)>) -> bool {
         match former {
             Some((principal, earlier)) => principal.with_case(earlier, |before| {
@@ -220,7 +224,7 @@ impl Principal {
         }
     }
 
-    /// Returns the session of a role that has this `AROA…:NAME`.
+    /// Returns this role as its session with the unique ID `id`, which has the form `AROA…:NAME`.
     #[must_use]
     pub fn in_session(&self, id: &str) -> Self {
         let mut session = self.clone();
@@ -288,7 +292,8 @@ impl Principal {
                 kind,
             },
             context: &Keys(self, request),
-            // Only an operator changes a guardrail, which is an event of its own.
+            // Guardrails are ignored. Only an operator can change one, and that change is reported
+            // as an event of its own.
             guardrails: &[],
             resource_policy: request.policy,
             identity: &identity,

@@ -1,5 +1,5 @@
 //! Compares the statements of two resource policies, for principals whose own policies are unknown.
-//! A comparison can find too much, but not too little.
+//! A comparison can report a difference that has no effect, but never misses one.
 
 use std::collections::BTreeSet;
 use std::iter::repeat;
@@ -46,7 +46,7 @@ pub(super) fn with_effect(
     statements.filter(move |statement| statement.effect == effect)
 }
 
-/// A NotPrincipal counts as everybody.
+/// Returns the principals that `statement` names. A NotPrincipal counts as everybody.
 pub(super) fn principals(statement: &Statement) -> &[Principal] {
     match &statement.principals {
         Some(Listed::These(principals)) => principals,
@@ -55,8 +55,9 @@ pub(super) fn principals(statement: &Statement) -> &[Principal] {
     }
 }
 
-/// Returns whether `wide` names every caller that `narrow` names. Within the account `owner`, a
-/// principal that is named needs no IAM policy, so the account does not include it.
+/// Returns whether `wide` names every caller that `narrow` names. The account `owner` does not
+/// include its own users and roles: naming one of them allows it without an IAM policy, whereas
+/// naming the account does not.
 fn includes(wide: &Principal, narrow: &Principal, owner: AccountId) -> bool {
     match (wide, narrow) {
         (Principal::Anyone, narrow) => !matches!(narrow, Principal::Federated(_)),
@@ -115,14 +116,16 @@ fn implies(strong: &Condition, weak: &Condition) -> bool {
         }
 }
 
-/// How the patterns of an element relate. Either answer errs toward "not covered".
+/// Compares two patterns of an Action or Resource element. In doubt, `includes` returns false and
+/// `may_overlap` returns true, so that a statement counts as not covered.
 struct Patterns {
     includes: fn(wide: &str, narrow: &str) -> bool,
     may_overlap: fn(&str, &str) -> bool,
 }
 
 const ACTIONS: Patterns = Patterns {
-    // The `?` of a pattern would match the `*` of another.
+    // `narrow` is matched as plain text. A `?` in `wide` would then match a `*` in `narrow`,
+    // although the `*` covers more, so patterns with `?` must be equal.
     includes: |wide, narrow| wide == narrow || !wide.contains('?') && matches_pattern(wide, narrow),
     may_overlap,
 };
@@ -150,8 +153,9 @@ impl Patterns {
     }
 }
 
-/// A wildcard matches only within one of an ARN's six parts. Of all wildcards, this knows only a
-/// `*` that ends a part.
+/// Returns whether the pattern `wide` matches every ARN that `narrow` matches. A wildcard matches
+/// only within one of an ARN's six parts. Only a `*` at the end of a part is interpreted; parts
+/// with other wildcards must be equal.
 fn includes_resource(wide: &str, narrow: &str) -> bool {
     let includes_part = |(wide, narrow): (&str, &str)| {
         let prefix = wide.strip_suffix('*');
@@ -167,7 +171,8 @@ fn may_overlap(one: &str, other: &str) -> bool {
     let start = |pattern: &str| pattern.find(['*', '?', '$']);
     match (start(one), start(other)) {
         (None, None) => one == other,
-        // Both begin with their text before the first wildcard.
+        // Every match of a pattern begins with the text before its first wildcard. So the patterns
+        // can overlap only if they agree up to the earlier wildcard.
         (first, second) => {
             let length = first.into_iter().chain(second).min().unwrap_or_default();
             one.get(..length) == other.get(..length)

@@ -21,9 +21,11 @@ pub const NAMES_SHOWN_MAX: usize = 5;
 
 pub struct Subject<'s> {
     pub record: &'s Record,
-    /// The state before the change, if the record is about to be committed with it.
+    /// The server's state before the change. It is set only if the record is about to be committed
+    /// together with a change.
     pub core: Option<&'s Core>,
-    /// That change. Only its identities are read.
+    /// The change that is about to be committed. Only the users, groups, roles and policies that it
+    /// writes are read.
     pub changes: Option<&'s Changes>,
     /// The result of the operation's [`Search`](super::Search).
     pub found: Option<&'s Description>,
@@ -36,7 +38,8 @@ pub struct Description {
     /// A command that reverses the change, and can be run exactly as printed.
     pub undo: Option<String>,
     pub next_step: Option<String>,
-    /// The names of its resources, if the audit record does not list them as such.
+    /// The names of the affected resources, if they are not among the resources of the audit
+    /// record.
     pub names: Vec<String>,
 }
 
@@ -59,7 +62,7 @@ impl Subject<'_> {
         self.record.parameters.as_ref()?.get(name)
     }
 
-    /// Returns what the operation has noted with `Call::note_additional`.
+    /// Returns the value that the operation has noted under `name` with `Call::note_additional`.
     pub fn noted(&self, name: &str) -> Option<&Value> {
         self.record.additional.as_ref()?.get(name)
     }
@@ -111,14 +114,16 @@ impl Subject<'_> {
             .map_or("", |resource| &resource.arn)
     }
 
-    /// Returns a stored resource or trust policy for an undo, with ARNs in place of unique IDs.
+    /// Returns a stored resource or trust policy for an undo command, with ARNs in place of unique
+    /// IDs.
     pub fn shown_policy(&self, stored: &str, grammar: Grammar) -> Option<String> {
         let policy = Policy::parse_stored(stored, grammar).ok()?;
         let shown = show(&self.core?.records, &policy, self.record.region.partition()).ok()?;
         inline_policy(&shown.to_pretty())
     }
 
-    /// Returns a command of the AWS CLI for the Region of the call. `words` must be a constant.
+    /// Returns a command of the AWS CLI for the Region of the call. `words` is not quoted for the
+    /// shell, so it must be a constant.
     pub fn aws(&self, words: &str, options: &[(&str, &str)]) -> String {
         let region = [("region", self.record.region.as_str())];
         let options = options
@@ -153,8 +158,8 @@ impl Description {
         }
     }
 
-    /// Appends the sentence about another harm of the same change, whose undo command and advice
-    /// take precedence.
+    /// Appends the sentence of `other`, which describes another harm of the same change. The undo
+    /// command, advice and names of `other` replace those of `self`.
     #[must_use]
     pub fn and(self, other: Option<Self>) -> Self {
         match other {
@@ -166,7 +171,7 @@ impl Description {
         }
     }
 
-    /// Adds names of its resources.
+    /// Adds names of affected resources.
     #[must_use]
     pub fn naming<'n>(mut self, names: impl IntoIterator<Item = &'n str>) -> Self {
         self.names.extend(names.into_iter().map(str::to_owned));
@@ -174,8 +179,9 @@ impl Description {
     }
 }
 
-/// Returns a policy as one line, without the characters that templates alter. Returns `None` if it is
-/// too long, or cannot be stored again.
+/// Returns a policy as one line. `<` and backticks become JSON escapes, because the filters of
+/// webhook templates would alter them. Returns `None` if the policy is too long, or if it names a
+/// deleted principal and so cannot be stored again.
 pub fn inline_policy(document: &str) -> Option<String> {
     let json: serde_json::Value = serde_json::from_str(document).ok()?;
     if names_deleted_principal(&json) {
@@ -188,7 +194,8 @@ pub fn inline_policy(document: &str) -> Option<String> {
     (quote(&line).len() <= POLICY_BYTES_MAX).then_some(line)
 }
 
-/// A policy shows the unique ID of a user or role that no longer exists.
+/// Returns whether a shown policy names a deleted user or role, which appears as its unique ID
+/// instead of an ARN.
 fn names_deleted_principal(policy: &serde_json::Value) -> bool {
     fn each(value: &serde_json::Value) -> &[serde_json::Value] {
         value
@@ -203,7 +210,7 @@ fn names_deleted_principal(policy: &serde_json::Value) -> bool {
         .any(|name| name.starts_with("AIDA") || name.starts_with("AROA"))
 }
 
-/// Returns the first of `names` as a list for a sentence.
+/// Joins the first [`NAMES_SHOWN_MAX`] of `names` with commas, and adds "others" if there are more.
 pub fn enumerate(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut names = names.into_iter().map(|name| name.as_ref().to_owned());
     let mut shown = Vec::from_iter(names.by_ref().take(NAMES_SHOWN_MAX));
