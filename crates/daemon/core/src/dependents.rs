@@ -1,10 +1,13 @@
-//! Finds the resources that depend on KMS keys. Each service declares its kinds of them in its
-//! [`Definition`](crate::catalog::Definition).
+//! Finds the resources that depend on KMS keys. Each service declares its kinds of dependent
+//! resources in its [`Definition`](crate::catalog::Definition).
 //!
-//! INVARIANT: the result of a caller's search depends only on what that caller may read, and names
-//! each check that was omitted. Therefore check the permission to read a resource before you
-//! compare its key. The only exception is [`page`]: its caller controls the key, and must not be
-//! blocked by unreadable resources that do not use the key.
+//! INVARIANT: the result of a caller's search depends only on the resources that the caller may
+//! read. Therefore check the permission to read a resource before you compare its key. The result
+//! names each check that was omitted, in a sentence called a *gap*.
+//!
+//! The only exception is [`page`], which serves the replacement of a key. It compares the key
+//! first, because its caller controls the key, and must not be blocked by unreadable resources that
+//! do not use the key.
 
 pub mod moving;
 pub mod policies;
@@ -63,7 +66,7 @@ pub struct Dependent {
     /// Whether it needs the key and is not itself being deleted. A live dependent postpones the
     /// deletion of a key in its own account.
     pub is_live: bool,
-    /// Qualifies the consequence of its kind.
+    /// A remark on how [`Kind::consequence`] applies to this resource.
     pub note: Option<String>,
 }
 
@@ -73,25 +76,27 @@ pub struct Group {
     pub kind: &'static Kind,
     /// Their number.
     pub count: usize,
-    /// The first of them: the live ones, and then by name.
+    /// The first [`RESOURCES_MAX`] dependents. Live ones come first, and each part is sorted by
+    /// name.
     pub resources: Vec<Dependent>,
-    /// The owners of the live ones.
+    /// The accounts that own a live dependent.
     pub live_accounts: BTreeSet<AccountId>,
 }
 
 /// The dependents of one key.
 #[derive(Default)]
 pub struct Dependents {
-    /// The kinds that have any.
+    /// One group for each kind that has a dependent.
     pub groups: Vec<Group>,
     /// One sentence for each reason why the result may be incomplete.
     pub gaps: BTreeSet<String>,
-    /// Whether a count is still running, so that a later search can find fewer.
+    /// Whether the data of a resource is still being counted. A later search may then find fewer
+    /// dependents.
     pub is_counting: bool,
 }
 
 impl Dependents {
-    /// Returns whether one of them is live, and belongs to `account`.
+    /// Returns whether `account` owns a live dependent.
     pub fn is_live_in(&self, account: AccountId) -> bool {
         let mut groups = self.groups.iter();
         groups.any(|group| group.live_accounts.contains(&account))
@@ -103,7 +108,7 @@ impl Dependents {
 pub struct Position {
     /// The number of tables that the search has finished.
     pub tables: usize,
-    /// The last record that it has read of the next one.
+    /// The last record that the search has read in the first unfinished table.
     pub after: Option<Cursor>,
 }
 
@@ -123,7 +128,7 @@ struct Paging {
     start: Position,
     /// The number of tables that the search has begun.
     tables: usize,
-    /// The action that lists the current one, if the caller lacks it.
+    /// The action that lists the current table, if the caller lacks that permission.
     lacking: Option<String>,
     page: Page,
 }
@@ -153,8 +158,8 @@ pub fn kinds(core: &Core) -> Vec<&'static Kind> {
 }
 
 /// Returns the dependents of one kind in the caller's account, from `start` on. Unlike [`find`], it
-/// names every resource, and a missing permission to list causes a gap only if it hides a resource
-/// that uses `key`. A damaged record also causes a gap.
+/// names every resource. If the caller may not list a kind of resource, that causes a gap only if
+/// one of those resources uses `key`. A damaged record also causes a gap.
 pub async fn page(
     core: &Core,
     requester: &Requester<'_>,
@@ -188,7 +193,7 @@ pub async fn page(
 }
 
 /// Returns the dependents of each of `keys`, by its ARN. It reads each resource of the caller's
-/// account once, or without a caller those of all accounts.
+/// account once. Without a caller, it reads the resources of all accounts.
 pub async fn find(
     core: &Core,
     requester: Option<&Requester<'_>>,
@@ -198,8 +203,8 @@ pub async fn find(
     find_in(core, requester, account, keys).await
 }
 
-/// Returns whether dependents can postpone the deletion of `key`. A development server keeps the
-/// date, as AWS does.
+/// Returns whether dependents can postpone the deletion of `key`. A development server deletes the
+/// key on its date regardless of dependents, as AWS does.
 pub fn can_hold(core: &Core, key: &KeyRecord) -> bool {
     core.hooks().is_none()
         && key.loss_confirmed.is_none()
@@ -207,7 +212,7 @@ pub fn can_hold(core: &Core, key: &KeyRecord) -> bool {
 }
 
 /// Returns those `keys` of `account` that certainly have no live dependent there. No other account
-/// is read, so neither its data nor its damaged records can veto a deletion.
+/// is read, so that another account's data or damaged records cannot block a deletion.
 pub(crate) async fn unneeded(
     core: &Core,
     account: AccountId,

@@ -10,9 +10,10 @@ use crate::catalog::Task;
 use crate::failure::Failure;
 use crate::storage::key::{Key, KeyName};
 
-/// What a replacement does about one kind of dependents.
+/// The steps with which a replacement moves one kind of dependents to the new key.
 pub struct Remedy {
-    /// Makes a resource use the new key for new data. All of these precede the transfers.
+    /// Makes a resource use the new key for new data. All resources are redirected before the first
+    /// transfer begins.
     pub redirect: Option<Step>,
     /// Encrypts the stored data of a resource under the new key.
     pub transfer: Option<Step>,
@@ -28,11 +29,13 @@ pub type Step = for<'m> fn(Move<'m>) -> Task<'m, Result<Progress, Failure>>;
 pub struct Move<'m> {
     /// The call on whose behalf it runs.
     pub call: &'m Call<'m>,
-    /// The ARN of the [`Dependent`](super::Dependent). A caller can choose it, and it may be gone.
+    /// The ARN of the [`Dependent`](super::Dependent). The caller can supply any ARN, and the
+    /// resource may no longer exist.
     pub resource_arn: &'m str,
     /// The former key.
     pub source: &'m Key,
-    /// The new key. A rehearsal that precedes its creation has `source` here.
+    /// The new key. In a rehearsal (see `is_rehearsal`), the new key may not exist yet, and this is
+    /// then `source`.
     pub destination: &'m Key,
     /// Whether to check the permissions only, and change nothing.
     pub is_rehearsal: bool,
@@ -48,7 +51,8 @@ pub struct Progress {
 }
 
 impl Move<'_> {
-    /// Returns the name of the new key, or a made-up one in a rehearsal that precedes its creation.
+    /// Returns the name of the new key. In a rehearsal before that key exists, it returns a name
+    /// with a random key ID.
     pub fn successor(&self) -> KeyName {
         let mut name = self.destination.name.clone();
         if name == self.source.name {

@@ -1,20 +1,23 @@
-//! Rewrites a policy that names a key, so that it says the same of the key's successor.
+//! Rewrites a policy that names a key, so that it treats the key's successor in the same way.
 //!
-//! The values of an element are alternatives, also under a negated operator. Adding the successor
-//! beside its predecessor therefore extends an Allow, a Deny and an exception alike.
+//! An element or condition lists values, and a key is selected if it matches any of them. That is
+//! also true of negated forms such as NotResource. Adding the successor beside its predecessor
+//! therefore extends an Allow, a Deny and an exception alike.
 
 use serde_json::Value;
 use strongroom_policy::{Principal, matches_pattern};
 
 use crate::storage::key::KeyName;
 
-/// Returns `document` with `successor` wherever it selects `former`, unless that changes nothing.
+/// Returns `document` with `successor` added wherever it selects `former`, or `None` if that
+/// changes nothing.
 pub fn extend_to_successor(
     document: &str,
     former: &KeyName,
     successor: &KeyName,
 ) -> Option<String> {
-    // Parsing is slow, and only these can select one key and not another.
+    // Parsing is slow, so it is skipped if possible. A policy can select one key and not another
+    // only by the key's ID or by a pattern after `key/`.
     if !document.contains(former.id.as_str()) && !document.contains("key/") {
         return None;
     }
@@ -37,16 +40,17 @@ pub fn extend_to_successor(
     (extended != original).then(|| extended.to_string())
 }
 
-/// Returns a resource policy, as its service shows it, in a form that can be stored again. One for
-/// deleted principals only has no effect, and no such form.
+/// Converts a resource policy, as its service shows it, to a form that can be stored again. Returns
+/// `None` if all its statements name only deleted principals: that policy has no effect, and would
+/// be empty without them.
 pub fn storable(shown: &str) -> Option<String> {
     let policy = without_deleted_principals(shown.parse().ok()?);
     let statements = policy.get("Statement")?.as_array();
     (!statements.is_some_and(Vec::is_empty)).then(|| policy.to_string())
 }
 
-/// Removes the principals that a policy shows by their unique IDs. They match nobody, and no policy
-/// that names one can be stored again.
+/// Removes the deleted principals, which a shown policy names by their unique IDs. They match no
+/// caller, and a policy that names one cannot be stored again.
 pub fn without_deleted_principals(mut policy: Value) -> Value {
     if let Some(Value::Array(statements)) = policy.get_mut("Statement") {
         statements.retain_mut(|statement| {

@@ -1,5 +1,5 @@
-//! Records which key replaces which. It is no tag, because a tag could direct a replacement to a key
-//! that somebody else controls.
+//! Records which key replaces which. The link is a record of its own and not a tag of the key,
+//! because a principal that may set tags could then direct a replacement to a key that it controls.
 
 use minicbor::{Decode, Encode};
 use strongroom_store::{Expect, Name, ServiceTable, Table};
@@ -9,7 +9,8 @@ use crate::storage::key::KeyName;
 use crate::storage::records::{Millis, Stored, records};
 use crate::storage::repository::{Changes, Repository};
 
-/// Each succession twice: by the ARN of either key, and the side that it is on. Since stored version 5.
+/// Holds each [`Succession`] twice: under the former key's ARN with `from`, and under the
+/// successor's ARN with `to`. The table exists since stored version 5.
 pub const SUCCESSIONS: Table = Table::Service(&ServiceTable {
     number: 234,
     name: "KeySuccessions",
@@ -22,7 +23,8 @@ pub struct Succession {
     /// The replaced key.
     #[n(0)]
     pub former: KeyName,
-    /// The new key. This record precedes its creation, so that no interruption leaves a stray key.
+    /// The new key. This record is stored before the key is created, so that an interruption cannot
+    /// leave a key that no record names.
     #[n(1)]
     pub successor: KeyName,
     /// When the replacement began.
@@ -31,11 +33,12 @@ pub struct Succession {
     /// Whether the former key must no longer encrypt.
     #[n(3)]
     pub is_compromised: bool,
-    /// Whether the access is copied. That happens only once, so that a repetition undoes no later
-    /// revocation.
+    /// Whether the former key's permissions have been copied to the successor. They are copied only
+    /// once, so that repeating the replacement cannot undo a later revocation.
     #[n(4)]
     pub has_access: bool,
-    /// Whether the aliases have moved. The former key keeps any that it gets afterwards.
+    /// Whether the aliases have moved. An alias that is pointed at the former key afterwards is not
+    /// moved.
     #[n(5)]
     pub has_aliases: bool,
 }
@@ -53,7 +56,8 @@ impl Succession {
         records.read(&row(arn, b"to"))
     }
 
-    /// Returns the keys that have got the access of the key `arn`, one after another.
+    /// Returns the successor of the key `arn`, that key's successor, and so on, as far as the
+    /// permissions have been copied.
     pub fn heirs(records: &Repository, arn: &str) -> Result<Vec<KeyName>, Failure> {
         let (mut heirs, mut arn) = (Vec::new(), arn.to_owned());
         // Each successor is a new key, so the chain has no cycle.
@@ -66,7 +70,7 @@ impl Succession {
         Ok(heirs)
     }
 
-    /// Returns the changes that store it.
+    /// Returns the changes that store this succession under both keys.
     pub fn changes(&self, records: &Repository) -> Result<Changes, Failure> {
         let rows = [
             row(&self.former.arn(), b"from"),

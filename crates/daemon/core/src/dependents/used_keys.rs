@@ -1,7 +1,8 @@
-//! Remembers the keys of resources whose data is outside the store, such as buckets. Their settings
-//! name only the key for new data.
+//! Remembers the keys of resources whose data is outside the store, such as buckets. A resource's
+//! settings name only the key for new data, and not the keys of the data that it already has.
 //!
-//! The table grants and revokes nothing, so it needs no stored version.
+//! The table grants and revokes no access, so an earlier release can safely ignore it, and it needs
+//! no new stored version.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -20,10 +21,11 @@ use crate::storage::repository::Changes;
 use crate::threads::sharded::locked;
 use crate::unsealed::Core;
 
-/// The revision group of removals, which invalidate the cache of every node.
+/// The name of the revision counter (`Repository::revision`) that each removal increments, which
+/// invalidates the cache of every node.
 const REMOVALS: &str = "used keys";
 const CACHED_MAX: usize = 16_384;
-/// The most records that wait for a store that accepts no commit.
+/// The most records that are queued in memory while the store accepts no commits.
 const WAITING_MAX: usize = 65_536;
 const RECORDS_PER_COMMIT: usize = 64;
 /// How long a node waits for its leader.
@@ -46,7 +48,8 @@ pub struct UsedKeyRecord {
 records!(UsedKeyRecord);
 
 struct UsedKeys {
-    /// The revision of [`REMOVALS`] at which the store had each record.
+    /// The records that are known to be stored, each with the revision of [`REMOVALS`] at which
+    /// that was seen.
     stored: Cache<UsedKeyRecord, u64>,
     waiting: Mutex<BTreeSet<UsedKeyRecord>>,
 }
@@ -61,8 +64,8 @@ impl Default for UsedKeys {
 }
 
 impl UsedKeyRecord {
-    /// Stores it, unless it is known. The use of a key must not depend on a leader or on free space,
-    /// so a failure leaves it to [`flush`].
+    /// Stores this record, unless it is already stored or queued. The use of a key must not depend
+    /// on a leader or on free space, so after a failure the record stays queued for [`flush`].
     pub async fn remember(self, core: &Core) {
         if self.enqueue(core) {
             // Boxed, so that it does not enlarge the future of every request.
@@ -70,7 +73,8 @@ impl UsedKeyRecord {
         }
     }
 
-    /// Leaves it to [`flush`], and returns whether it is new.
+    /// Queues this record for [`flush`], unless the queue is full. Returns false if it is already
+    /// stored or queued.
     pub fn enqueue(&self, core: &Core) -> bool {
         let state = core.extensions.get::<UsedKeys>();
         let revision = core.records.revision(REMOVALS);
@@ -85,7 +89,7 @@ impl UsedKeyRecord {
         waiting.len() >= WAITING_MAX || waiting.insert(self.clone())
     }
 
-    /// Returns the changes that remove it, if it is stored.
+    /// Returns the changes that remove this record, if it is stored.
     pub fn removal(&self, core: &Core) -> Result<Option<Changes>, Failure> {
         Ok(match core.records.read_replaceable::<Self>(&self.name())? {
             (Expect::At(version), _) => Some(removals().delete(self.name(), version)),
@@ -113,7 +117,8 @@ pub async fn flush(core: &Core) -> Result<(), Failure> {
             return Ok(());
         }
         match store(core, &page).await {
-            // A request or another node has just stored one of them.
+            // After a conflict, a request or another node has just stored one of the records. The
+            // next pass skips it.
             Ok(()) | Err(Failure::Conflict) => {}
             Err(failure) => return Err(failure),
         }
