@@ -14,10 +14,10 @@ const WAITING_DAYS: u32 = 30;
 /// The most items of one kind that are listed. All are counted and handled.
 const LISTED_MAX: usize = 1000;
 
-/// Whether held work is only listed.
+/// The purpose for which held work is collected.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Intent {
-    /// Nothing changes.
+    /// The work is only listed, and nothing changes.
     List,
     /// The hold is about to end.
     Resume,
@@ -70,8 +70,8 @@ impl HeldWork {
         self.intent == Intent::Resume
     }
 
-    /// Returns the time up to which work counts as due. It lies a day ahead, so that no deletion
-    /// follows the end of the hold before its owner can cancel it.
+    /// Returns the time up to which work counts as due. It lies a day ahead, so that after the hold
+    /// ends, an owner has at least a day to cancel each deletion.
     pub fn horizon(&self) -> UnixMillis {
         self.now.plus(DAY)
     }
@@ -101,8 +101,9 @@ impl HeldWork {
         (self.intent != Intent::List).then_some(new_date.into())
     }
 
-    /// Lists `subject` instead of failing if its records are damaged. No job can act on them, and
-    /// they must not keep the server on hold forever.
+    /// If `result` is a failure to read damaged records, lists `subject` as damaged instead of
+    /// failing. No job can act on damaged records, and they must not keep the server on hold
+    /// forever.
     pub fn skip_damage(
         &mut self,
         subject: &str,

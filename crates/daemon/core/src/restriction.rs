@@ -2,7 +2,7 @@
 
 use strongroom_aws::text;
 
-/// Something that a server does only in some states.
+/// An activity that a server performs only in some states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
     /// Answering calls.
@@ -24,7 +24,7 @@ pub enum Activity {
 /// A reason why a server refrains from some activities.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restriction {
-    /// The records are closed, or an operator is cutting off all access.
+    /// The server is sealed, or an operator is cutting off all access.
     Sealed,
     /// The store does not match its anchor.
     Anchor,
@@ -45,7 +45,8 @@ pub enum Restriction {
     /// A standby has replaced the server.
     Superseded,
     /// A serving standby may have replaced the server: the journal has been unreadable since
-    /// unsealing, or the server is on hold and the journal shows that another has continued.
+    /// unsealing, or the server is on hold and the journal shows that another server has continued
+    /// its history.
     MayBeSuperseded,
     /// The store lacks changes of its journal, and could not catch up.
     Behind,
@@ -59,7 +60,8 @@ pub enum Restriction {
     JournalRequired,
     /// The store has not been compared with its journal recently.
     Uncompared,
-    /// The backup target has a competing history, or the store remembers one.
+    /// The backup target has a competing history, or the store records that one was found there
+    /// earlier.
     OtherHistory,
     /// The store has a version that must be migrated first.
     Unmigrated,

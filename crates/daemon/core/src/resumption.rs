@@ -21,9 +21,11 @@ use crate::unsealed::Core;
 struct Turn(tokio::sync::Mutex<()>);
 
 /// Returns the held work, or `None` if the server is not on hold. With [`Intent::Resume`] it also
-/// ends the hold, and records the `settled` journals. Call it on the leader.
+/// ends the hold, and records `settled`, the other histories as they were when the operator resumed
+/// this one. Call it on the leader.
 ///
-/// The hold ends last, so a failure leaves at most some deletions postponed.
+/// Ending the hold is the last step. After a failure the server is therefore still on hold, and at
+/// most some deletions have been postponed.
 pub async fn review(
     core: &Core,
     intent: Intent,
@@ -33,7 +35,7 @@ pub async fn review(
     let _turn = turn.0.lock().await;
     core.store_hold(put_hold).await?;
     let (expect, stored) = core.records.read_replaceable(&RestoreRecord::name())?;
-    // A damaged record may have been that of a hold.
+    // A damaged record may have recorded a hold, so the server counts as being on hold.
     let restore = stored.unwrap_or(RestoreRecord {
         time: core.env.clock.now().into(),
         history: None,
@@ -50,8 +52,9 @@ pub async fn review(
     Ok(Some(work))
 }
 
-/// Returns the deletions of a server that may destroy nothing, although it is not on hold. Unless they
-/// are only listed, those that are due get a new waiting period.
+/// Returns the waiting deletions of a server that is not on hold, but that another restriction
+/// keeps from destroying keys. Unless `intent` is [`Intent::List`], the deletions that are due get
+/// a new waiting period.
 pub async fn review_deletions(core: &Core, intent: Intent) -> Result<HeldWork, Unchanged> {
     let intent = if intent == Intent::List {
         intent
@@ -76,7 +79,8 @@ async fn collect(core: &Core, intent: Intent) -> Result<HeldWork, Unchanged> {
         work.add(Kind::Damage, record, None);
     }
     if intent != Intent::List {
-        // The review has noted the damaged records that it met.
+        // This check comes last, because the services' reviews above can find further damaged
+        // records.
         check_damage(core)?;
     }
     Ok(work)
@@ -88,7 +92,8 @@ pub fn next_history(env: &Env, known: impl Iterator<Item = [u8; 8]>) -> HistoryI
     HistoryId::new(env.clock.now().max(earliest), env.random_bytes())
 }
 
-/// Refuses a system clock that may be behind, because correcting it could end new waiting periods.
+/// Refuses to resume if the system clock may be behind. New waiting periods would be computed from
+/// that clock, and could be over as soon as it is corrected.
 fn check_clock(core: &Core) -> Result<(), Unchanged> {
     let Some(clocks) = core.differing_clocks() else {
         return Ok(());

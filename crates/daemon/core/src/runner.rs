@@ -13,7 +13,7 @@ use crate::restriction::Activity;
 use crate::unsealed::Core;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// A failed round is followed by a pause of its own length, up to this.
+/// The pause after a failed round lasts at least as long as that round took, up to this limit.
 const SLOW_FAILURE_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Work that is done in rounds.
@@ -27,12 +27,14 @@ pub trait Worker: Send {
     }
 }
 
-/// Work that is done in rounds while the records are open.
+/// Work that is done in rounds while the server is unsealed, which is as long as its [`Core`]
+/// exists.
 pub trait Routine<K = Core>: Send {
     /// The pause before the first round.
     const FIRST_PAUSE: Duration = Duration::ZERO;
 
-    /// Does one round. Sealing waits for `core`, so [`release`] it before waiting for another system.
+    /// Does one round. Sealing waits until every reference to `core` is dropped, so [`release`] it
+    /// before waiting for another system.
     fn round(&mut self, core: Arc<K>) -> impl Future<Output = Next> + Send;
 }
 
@@ -94,7 +96,8 @@ pub async fn run(mut worker: impl Worker) {
     }
 }
 
-/// Runs rounds until `core` is closed or one returns [`Next::Stop`]. A pause does not keep it open.
+/// Runs rounds until `core` is dropped or a round returns [`Next::Stop`]. No strong reference to
+/// `core` is held during a pause.
 pub async fn repeat<K: Send + Sync, R: Routine<K>>(core: Weak<K>, routine: R) {
     if !R::FIRST_PAUSE.is_zero() {
         sleep(R::FIRST_PAUSE).await;
@@ -116,15 +119,16 @@ impl<K: Send + Sync, R: Routine<K>> Worker for WhileOpen<K, R> {
     }
 }
 
-/// Lets the records close during the rest of a round.
+/// Exchanges `core` for a weak reference, so that the server can seal during the rest of a round.
 pub fn release(core: Arc<Core>) -> Weak<Core> {
     let weak = Arc::downgrade(&core);
     drop(core);
     weak
 }
 
-/// Runs `work`, but abandons it once only the caller keeps `core` open. The next unsealing waits for
-/// the last reference, so long work must not keep it.
+/// Runs `work`, but abandons it once the caller has the only reference to `core`, which means that
+/// the server has been sealed. The next unsealing waits until the last reference is dropped, so
+/// long work must not keep one.
 pub async fn unless_closed<T>(core: &Arc<Core>, work: impl Future<Output = T>) -> Option<T> {
     let mut work = pin!(work);
     poll_fn(|context| match Arc::strong_count(core) {
@@ -144,14 +148,16 @@ pub async fn while_allowed<F: Future<Output = ()>>(
     let may_start = || async {
         let core = core.upgrade()?;
         core.records.wait_for_journal_check().await;
-        // A new node does not have the record of a hold until it is current.
+        // A new node may lack the record of a hold until its copy of the store is current, so it
+        // starts nothing before that.
         Some(core.is_current() && core.may(activity))
     };
     let is_held = || core.upgrade().is_some_and(|core| !core.may(activity));
     supervise(may_start, is_held, task).await;
 }
 
-/// `may_start` returns `None` once the records are closed.
+/// Starts `task` when `may_start` allows it, and cancels it when `is_held` becomes true, until the
+/// task ends by itself. `may_start` returns `None` once the server is sealed, which ends the loop.
 async fn supervise<S: Future<Output = Option<bool>>, F: Future<Output = ()>>(
     may_start: impl Fn() -> S,
     is_held: impl Fn() -> bool,

@@ -52,8 +52,8 @@ const PAGE: usize = 500;
 const SPACE_SHARES_JOB: &str = "the accounts' shares of etcd";
 const DUE_KEYS_JOB: &str = "a key with a due timer";
 
-/// Starts the long-running jobs and those of [`Schedule::Start`]: the held ones when the hold ends,
-/// and the others now.
+/// Starts the long-running jobs and those of [`Schedule::Start`]. A job that waits during a hold
+/// starts once the server is not on hold, and the others start now.
 pub async fn start_jobs(core: &Arc<Core>) {
     for job in core.catalog.jobs() {
         let core = Arc::downgrade(core);
@@ -135,7 +135,8 @@ async fn tick(core: &Arc<Core>, ticks: &mut u32) {
         None => {
             let refreshed = core.records.timers.refresh(&core.records);
             note_outcome(core, "the timer index", refreshed);
-            // Withdraws what this node reported while it led.
+            // Only the leader runs these two jobs. Recording a success clears any failure that this
+            // node reported while it led.
             note_outcome(core, DUE_KEYS_JOB, Ok(()));
             note_outcome(core, SPACE_SHARES_JOB, Ok(()));
         }
@@ -187,7 +188,8 @@ pub async fn flush_usage_if_due(core: &Core) {
         ("the last-use records of keys", used),
         ("the key metrics", measured),
     ] {
-        // A tick between two flushes must not count as a success.
+        // `Ok(false)` means that no flush was due. That must not count as a success, or it would
+        // clear the failure of the last flush.
         if !matches!(result, Ok(false)) {
             note_outcome(core, job, result.map(drop));
         }
@@ -223,7 +225,8 @@ async fn flush(core: &Arc<Core>, schedule: Schedule) -> Result<(), Failure> {
 
 fn note_outcome(core: &Core, job: &'static str, result: Result<(), Failure>) {
     core.record_job(job, result.as_ref().err());
-    // Once the job has raised the condition `job_failing`, that is logged instead of each failure.
+    // Once the job has raised the condition `job_failing`, the condition is logged instead of each
+    // failure.
     if !core.health.has_findings(job) {
         log_failure(job, result);
     }
@@ -232,7 +235,8 @@ fn note_outcome(core: &Core, job: &'static str, result: Result<(), Failure>) {
 /// Logs a failed job and continues, so that it cannot block the others. A later tick retries it.
 fn log_failure(what: &str, result: Result<(), Failure>) {
     match result {
-        // The records were closed by a reset, and the new instance takes over the work.
+        // `Closed` means that a reset has closed the store. The `Core` that replaces this one takes
+        // over the work.
         Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
         // A health condition reports the cause once.
         Err(failure) if failure.is_not_leader() || failure.is_journal_refusal() => {}
@@ -296,7 +300,8 @@ pub async fn run_due_key_timers(core: &Core) {
 async fn run_key_timers(core: &Core, deadline: Deadline) {
     let timers = &core.records.timers;
     note_outcome(core, "the timer index", timers.refresh(&core.records));
-    // Expired material is unusable on hold too: see `State::as_of_now`.
+    // Skipping expiry timers is safe, because expired material is unusable even before its timer
+    // runs: see `State::as_of_now`.
     if timers.is_incomplete() || !core.may(Activity::Destroy) {
         return;
     }
@@ -329,7 +334,8 @@ async fn run_due_timer(core: &Core, name: &KeyName) -> Result<(), Failure> {
     match kind {
         TimerKind::Deletion => match core.extended_deadline(due) {
             Some(deadline) => postpone_deletion(core, &key, deadline).await,
-            // Left to `unneeded_keys`.
+            // Dependents may postpone this deletion, so `unneeded_keys` searches for them and
+            // deletes the key.
             None if dependents::can_hold(core, &key.record) => expire_overdue(core, &key).await,
             None => delete(core, &key).await,
         },
@@ -360,7 +366,7 @@ async fn postpone_deletion(core: &Core, key: &Key, deadline: Millis) -> Result<(
 
 async fn delete(core: &Core, key: &Arc<Key>) -> Result<(), Failure> {
     let _guard = core.locks.write(grants::GRANTS_LOCK, &key.name).await;
-    // The decision to delete it holds only for the version that was examined.
+    // The decision to delete the key holds only for the version of its record that was examined.
     let current = core.records.key(&key.name)?;
     let mut key = current
         .filter(|current| current.version == key.version)
@@ -451,14 +457,15 @@ fn leave_related(core: &Core, changes: Changes, key: &Arc<Key>) -> Result<Change
         record.multi_region = regions.map(|regions| regions.without_replica(&key.name.region));
         begin_window_after_last_replica(core, record);
     }
-    // This replica may have been the only one whose import the others were waiting for.
+    // New imported material waits until every related key has it. This replica may have been the
+    // only one that lacked it.
     imports::settle_pending(&mut left);
     multi_region::put_related(&core.records, changes, others.iter().zip(&left))
 }
 
 /// Starts the deletion waiting period of a primary key once its last replica is gone (KMS Developer
-/// Guide, deleting multi-Region keys). The key tokens need no update, because they are the same in
-/// `PendingReplicaDeletion` and `PendingDeletion`.
+/// Guide, deleting multi-Region keys). The key tokens (the encrypted keys, which include a state)
+/// need no update, because they are the same in `PendingReplicaDeletion` and `PendingDeletion`.
 fn begin_window_after_last_replica(core: &Core, record: &mut KeyRecord) {
     let has_replicas = (record.multi_region.as_ref()).is_some_and(|one| !one.replicas.is_empty());
     if has_replicas || record.state != KeyState::PendingReplicaDeletion {
@@ -500,7 +507,8 @@ pub async fn settle_until(core: &Arc<Core>, deadline: Deadline) -> Result<(), Fa
     flushed.and(used).and(measured).and(recorded)
 }
 
-/// Stores what a node can only store through the leader.
+/// Flushes the state that a node can store only through the leader: the audit outbox, the jobs of
+/// [`Schedule::StoreFlush`] and domain time.
 async fn flush_shared(core: &Arc<Core>) -> Result<(), Failure> {
     let emptied = outbox::empty(core, &core.audit, &core.outbox).await;
     let accessed = flush(core, Schedule::StoreFlush).await;

@@ -1,5 +1,6 @@
-//! Deletes the keys whose date has come, once no data of their own account needs them. The search
-//! reads all of an account's resources, so it runs beside the other timers and cannot delay them.
+//! Deletes the keys whose deletion date has passed, once no data of their own account needs them.
+//! The search reads all of an account's resources, so it runs beside the other timers and cannot
+//! delay them.
 //!
 //! INVARIANT: a key is kept if its search fails or is incomplete.
 
@@ -23,8 +24,8 @@ use crate::unsealed::Core;
 /// The name of the job.
 pub const JOB: &str = "the deletion of keys that are no longer needed";
 
-/// The search repeats while dependents block a deletion, so the pause is a multiple of its
-/// duration.
+/// The pause after a round is this multiple of the time that its searches took. A search repeats
+/// for as long as dependents block a deletion, so this limits its share of the server's time.
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
@@ -41,7 +42,8 @@ impl Routine for Deletion {
     }
 }
 
-/// Does one round, and returns the time that it spent on the accounts that still hold a key.
+/// Does one round, and returns the time that it spent searching the accounts in which a due key
+/// could not be deleted.
 pub(super) async fn delete_due(core: &Core) -> Duration {
     let (due, mut result) = match due_keys(core).await {
         Ok(due) => (due, Ok(())),
@@ -77,8 +79,12 @@ pub(super) async fn delete_due(core: &Core) -> Duration {
     searched
 }
 
-/// The search took time, in which the lead can end, a hold begin, or the deletion of a replica change
-/// the key. A key that is still due has gained no data, because a new deletion has a later date.
+/// Reads the key again, and deletes it if it is still due and this node still leads. During the
+/// search, the node may have lost the lead, a hold may have begun, or the deletion of a replica may
+/// have changed the key.
+///
+/// A key that is still due has gained no dependents since the search. To be used, its deletion
+/// would have to be cancelled, and a new deletion would have a later date.
 async fn delete_if_still_due(core: &Core, name: &KeyName) -> Result<(), Failure> {
     let key = core.records.key(name)?.filter(|key| is_due(core, key));
     let (Some(_lead), Some(key)) = (core.lead(), key) else {
@@ -96,7 +102,7 @@ async fn due_keys(core: &Core) -> Result<BTreeMap<AccountId, Vec<Arc<Key>>>, Fai
     let end = (TimerKind::Deletion, core.deletion_time());
     for (name, _) in timers.first_due(end, None, usize::MAX) {
         aside().await;
-        // A damaged record has its own condition.
+        // A damaged key is skipped, because the health condition `record_damaged` reports it.
         let key = skip_damage(core.records.key(&name))?.flatten();
         if let Some(key) = key.filter(|key| is_due(core, key)) {
             due.entry(name.account).or_default().push(key);
