@@ -34,7 +34,8 @@ pub use identity::audit_identity;
 /// The service principal of KMS, recorded as the source of events in other Regions.
 const SELF: &str = "kms.amazonaws.com";
 
-/// The most of [`RESOURCE_ARNS`] that is recorded. Additional data that is too large is omitted as a whole.
+/// The most bytes of ARNs that are recorded under [`RESOURCE_ARNS`]. Without this limit, a long
+/// list could make the record's additional data too large, and all of that data would be omitted.
 const CONCERNED_BYTES_MAX: usize = 20 * 1024;
 
 /// The network origin of a call.
@@ -48,7 +49,7 @@ pub struct Source {
     pub is_secure: bool,
     /// The TLS parameters of the connection, if it used TLS.
     pub tls: Option<Tls>,
-    /// The service that sent it over its own socket, for itself or for the caller.
+    /// The service that sent the request over its own socket, for itself or for the caller.
     pub via: Option<Via>,
     /// Condition keys that come from the HTTP request rather than the operation's input, such as
     /// `aws:referer`. Names are lowercase.
@@ -100,7 +101,8 @@ pub struct Call<'c> {
     pub region: Region,
     /// The x-amzn-RequestId.
     pub request_id: &'c str,
-    /// The id of the call's audit record; exists before the reply.
+    /// The ID of the call's audit record. It is chosen when the call begins, so that a handler can
+    /// use it before the record is written.
     pub event_id: String,
     /// The network origin of the request.
     pub source: Source,
@@ -108,15 +110,18 @@ pub struct Call<'c> {
     pub input: Input<'c>,
     /// Whether changes are discarded instead of committed.
     pub is_dry_run: bool,
-    /// Decides in place of the caller's IAM permissions on a user, group or role. Only the call by
-    /// which an owner shares a resource has one; no request can set it.
+    /// A check that replaces the caller's IAM permissions on a user, group or role. It is set only
+    /// on the IAM calls that the server makes when an owner shares a resource. No request can set
+    /// it.
     pub delegation: Option<&'c (dyn Fn() -> Result<(), Failure> + Sync)>,
-    /// Runs before each commit. A call that writes back an edited document checks here that the stored
-    /// one is unchanged. The commit itself conflicts with any later change.
+    /// A check that runs before each commit. A call that writes back a document that was read and
+    /// edited earlier uses it to verify that the stored document is unchanged. If the document
+    /// changes after this check, the commit conflicts.
     pub precondition: Option<&'c Precondition<'c>>,
     /// The version of a non-symmetric key that a call on the Vault port uses.
     pub key_version: Option<u32>,
-    /// The audiences that only the Vault port accepts, if the call is one of its logins.
+    /// The OIDC audiences that only the Vault port accepts. They are set if the call is a login on
+    /// that port.
     pub vault_audiences: Option<&'c [String]>,
     /// The subject of an unsigned request's OIDC token, once the token is verified.
     pub web_identity: OnceLock<Arc<WebIdentity>>,
@@ -240,7 +245,8 @@ impl<'c> Call<'c> {
         self.shown_grants.get().map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the attributes of the call that fault rules match on.
+    /// Returns the attributes of the call that a development server's fault injection rules match
+    /// on.
     pub(crate) fn fault_subject(&self) -> FaultSubject<'_> {
         FaultSubject {
             core: self.core,
@@ -271,7 +277,8 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Passes the names of the resolved keys to `visit`, which must not use this call's trail.
+    /// Passes the names of the resolved keys to `visit`. The call's [`Trail`] is locked meanwhile,
+    /// so `visit` would deadlock if it used a method that reads or notes audit details.
     pub fn with_touched_keys(&self, visit: impl FnOnce(&[KeyName])) {
         visit(&self.trail().names);
     }
@@ -374,7 +381,8 @@ impl<'c> Call<'c> {
         self.trail().denial.take()
     }
 
-    /// Makes the denial of `inner`, a call on behalf of the same caller, the cause of this one's.
+    /// Moves the noted denial of `inner` to this call, so that it explains this call's failure too.
+    /// `inner` must be a call on behalf of the same caller.
     pub fn adopt_denial(&self, inner: &Call<'_>) {
         if let Some(denial) = inner.take_denial().filter(|_| !inner.is_unseen()) {
             self.note_denial(denial);
@@ -442,8 +450,8 @@ impl<'c> Call<'c> {
 
     /// Returns whether the call is unauthenticated: anonymous, or with an unverified OIDC token.
     ///
-    /// Like a request with a wrong signature, it leaves no audit record, so that clients without
-    /// credentials cannot fill the log.
+    /// Like a request with a wrong signature, an unauthenticated call leaves no audit record, so
+    /// that clients without credentials cannot fill the log.
     pub(crate) fn is_nobodys(&self) -> bool {
         match self.caller.identity {
             Identity::Web(_) => self.web_identity.get().is_none(),

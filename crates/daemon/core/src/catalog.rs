@@ -23,7 +23,8 @@ use crate::storage::secrets::{SecretAttributes, SecretName};
 use crate::storage_priority::StoragePriority;
 use crate::unsealed::Core;
 
-/// A boxed future. Boxing makes the service's crate compile it, instead of each crate that awaits it.
+/// A boxed future. Because it is boxed, its code is compiled once in the service's crate, instead
+/// of in each crate that awaits it.
 pub type Task<'k, T> = Pin<Box<dyn Future<Output = T> + Send + 'k>>;
 
 /// A service with its operations and background work. Declare it as a `static`: a `const` would be
@@ -33,8 +34,8 @@ pub struct Definition {
     pub service: &'static Service,
     /// The operations, as written by [`table!`](crate::table).
     pub tables: &'static [&'static [Row]],
-    /// Repairs the records of a store that is older than stored version 4, before any call is served.
-    /// It runs again after a failure or a kill (docs/design/versions.md).
+    /// Repairs the records of a store that is older than stored version 4, before any call is
+    /// served. It runs again if it failed or the process was killed (docs/design/versions.md).
     pub migrate: fn(&Core) -> Task<'_, Result<(), Failure>>,
     /// Creates records after unsealing, before any call is served.
     pub prepare: fn(&Arc<Core>) -> Task<'_, ()>,
@@ -43,10 +44,12 @@ pub struct Definition {
     /// Background work, which [`crate::timers`] runs on every node.
     pub jobs: &'static [Job],
     /// Reports the work that waits while a restored server is on hold. If the hold is about to end,
-    /// it also prepares the records for that. It may run repeatedly.
+    /// it also prepares the records, for example by postponing deletions that are due. It may run
+    /// repeatedly.
     pub held_work: for<'k> fn(&'k Core, &'k mut HeldWork) -> Task<'k, Result<(), Failure>>,
     /// Returns the service's health conditions. It runs every second, so slow checks belong in a
-    /// task that posts to [`Core::health`]. If an account is named, others may be left out.
+    /// task that posts to [`Core::health`]. If an account is given, the conditions of other
+    /// accounts may be left out.
     pub health: fn(&Core, Option<AccountId>) -> Result<Vec<Finding>, Failure>,
     /// The kinds of its resources that stop working without their KMS key.
     pub dependents: &'static [dependents::Kind],
@@ -55,13 +58,16 @@ pub struct Definition {
     /// Functions that describe what an operator loses in a table by keeping one of two diverged
     /// histories. A table can have several.
     pub comparisons: &'static [(Table, Compare)],
-    /// The types of their records, as `records!` lists them.
+    /// The types of the records in `store_tables`, as `records!` lists them.
     pub records: &'static [(&'static str, Reencode)],
-    /// The storage priorities of operations whose verb does not determine one.
+    /// The storage priorities of the operations for which [`StoragePriority::of`] cannot derive the
+    /// right one from the name.
     pub priorities: &'static [(&'static str, StoragePriority)],
-    /// The reads whose cost grows with an account's data, unless they begin with List or Search.
+    /// The reads whose cost grows with an account's data. Omit those that `request/scheduling.rs`
+    /// recognizes by their first words, such as List or Search.
     pub long_reads: &'static [&'static str],
-    /// Its condition keys, which denials show. One that ends with `/` prefixes a resource's tags.
+    /// The service's condition keys, which denials show. An entry that ends with `/` is a prefix,
+    /// and a tag name after it refers to that tag of the resource.
     pub condition_keys: &'static [&'static str],
     /// The keys and permissions that access to its resources requires or implies.
     pub needs: Needs,
@@ -75,22 +81,25 @@ pub struct Definition {
 pub type FindSecret =
     fn(&Repository, &SecretName) -> Result<Option<Arc<dyn SecretAttributes>>, Failure>;
 
-/// Compares the two forms of a row, either of which can be absent.
+/// Compares a row of the history that is kept with the same row of the history that is discarded.
+/// Either history may lack the row.
 pub type Compare = fn(kept: Option<&[u8]>, discarded: Option<&[u8]>) -> Loss;
 
-/// The cost of discarding one form of a row. Each text begins with an ARN.
+/// The data or revocation that is lost when one history's form of a row is discarded. Each text
+/// begins with an ARN.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Loss {
     /// A key or value that only the discarded form has.
     pub value: Option<String>,
-    /// Access that only the kept form may allow.
+    /// Access that the kept form may allow and the discarded form does not, so that a revocation
+    /// may be lost.
     pub revocation: Option<String>,
 }
 
 impl Loss {
-    /// Describes a row that only the kept side has.
+    /// The text for a row that only the kept history has.
     pub const ABSENT: &str = "is new on the kept side, or was deleted on the other";
-    /// Ends the text of a key or value that the kept side still has, but will delete.
+    /// The end of the text for a key or value that the kept history still has, but will delete.
     pub const PENDING_DELETION: &str = "is pending deletion";
 }
 
@@ -161,13 +170,15 @@ impl Job {
         Self::of(name, Work::Scheduled(schedule, run))
     }
 
-    /// Returns a job that repeats `R` in a task of its own until the records close. A hold cancels
-    /// it, even during a round, and it starts again from `R::default()`.
+    /// Returns a job that repeats `R` in a task of its own until the server seals or stops. A hold
+    /// cancels the task, even during a round, and after the hold it starts again from
+    /// `R::default()`.
     pub const fn routine<R: Routine + Default + 'static>(name: &'static str) -> Self {
         Self::long_running(name, |core| Box::pin(runner::repeat(core, R::default())))
     }
 
-    /// As [`Self::routine`], for a task that has its own loop. It must end when the records close.
+    /// As [`Self::routine`], for a task that has its own loop. The task must end once the `Core` is
+    /// dropped.
     pub const fn long_running(name: &'static str, task: RunTask) -> Self {
         Self::of(name, Work::LongRunning(task))
     }
@@ -220,10 +231,10 @@ pub struct Row {
     pub harms: Option<&'static [Declaration]>,
 }
 
-/// A declaration with the audit records that it inspects.
+/// A harm declaration, with the service and operation of the audit records that it inspects.
 #[derive(Clone, Copy)]
 pub struct Declared {
-    /// The signing name of their service.
+    /// The signing name of the service.
     pub service: &'static str,
     pub operation: &'static str,
     pub declaration: &'static Declaration,
@@ -306,7 +317,7 @@ impl Catalog {
         Table::BUILT_IN.iter().chain(declared).copied().collect()
     }
 
-    /// Returns the declaration of the service with this signing name.
+    /// Returns the [`Needs`] of the service with this signing name.
     pub fn needs(&self, service: &str) -> &'static Needs {
         self.definition(service)
             .map_or(&Needs::NONE, |definition| &definition.needs)

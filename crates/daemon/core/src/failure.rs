@@ -25,15 +25,15 @@ pub enum Failure {
     /// The operation reads too much for a shared worker thread. It is retried on the thread for
     /// long reads.
     Long,
-    /// The key process refused a token, which may have been replaced concurrently. The operation is
-    /// retried; a token that is still refused is damaged.
+    /// The key process refused a key token (a key in encrypted form), which may have been replaced
+    /// concurrently. The operation is retried; a token that is still refused is damaged.
     Stale(CallError),
     /// An internal error. The client learns only the kind of cause.
     Internal(Cause),
 }
 
-/// Stored bytes are not a record of the expected kind, or of a newer version. Every other fault has
-/// its own [`Cause`].
+/// Stored bytes are not a record of the expected kind, or they have a newer version than this
+/// release can read. Every other fault has its own [`Cause`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unreadable;
 
@@ -74,7 +74,8 @@ pub enum Cause {
     Restricted(Restriction),
     /// The account has used its share of a nearly full etcd, so nothing was changed.
     SpaceShare,
-    /// A standby has the key's material only as an intent of the journal.
+    /// A standby knows the key's material only from an intent: a commit that the main site has
+    /// announced in the journal, but that may still fail.
     UnconfirmedKey,
 }
 
@@ -84,13 +85,13 @@ impl Failure {
         matches!(self, Self::Internal(Cause::Store(StoreError::NotLeader)))
     }
 
-    /// Returns whether the backup journal refused the change. Nothing was changed, and a health
-    /// condition reports the cause.
+    /// Returns whether a [`Restriction`] refused the change, as when key material cannot be copied
+    /// to the backup journal. Nothing was changed, and a health condition reports the cause.
     pub fn is_journal_refusal(&self) -> bool {
         matches!(self, Self::Internal(Cause::Restricted(_)))
     }
 
-    /// Returns whether the change may have taken effect all the same.
+    /// Returns whether the change may have taken effect despite the failure.
     pub fn is_uncertain(&self) -> bool {
         matches!(self, Self::Internal(Cause::Store(StoreError::Uncertain)))
     }
@@ -259,7 +260,8 @@ impl From<StoreError> for Failure {
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
-            // The token was replaced since it was read: its state changed, or its epoch was retired.
+            // The key token was replaced since it was read: the key's state changed, or the domain
+            // key that encrypted the token was retired.
             CallError::Refused(Code::TokenRefused | Code::KeyStateRefused) => Self::Stale(error),
             other => Self::Internal(Cause::KeyProcess(other)),
         }
@@ -298,8 +300,9 @@ pub fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
         Failure::Stale(error) => Cause::KeyProcess(*error),
         Failure::Internal(cause) => *cause,
     };
-    // Metrics and the audit log report throttled calls, and a line for each would add to the load.
-    // A request without an operation has no audit record, so the log is its only trace.
+    // Throttled calls are logged only for debugging: metrics and the audit log report them, and a
+    // line for each would add to the load. A request without an operation is the exception, because
+    // it has no audit record and the log is its only trace.
     if cause.is_overload() && !operation.is_empty() {
         tracing::debug!(request_id, operation, %cause, "request throttled");
     } else if failure.is_journal_refusal() {

@@ -1,4 +1,4 @@
-//! What every service is built on: storage, identities, authorization, audit, keys and the request
+//! The foundation of every service: storage, identities, authorization, audit, keys and the request
 //! pipeline. It knows no service; the server passes them in as a [`catalog::Catalog`].
 
 #![expect(missing_docs, reason = "public only to this workspace")]

@@ -13,7 +13,8 @@ mod durations;
 use durations::Durations;
 pub use durations::Histogram;
 
-/// Threads are assigned to shards round-robin. Up to this number, no two share a cache line.
+/// Threads are assigned to shards round-robin. With at most this many threads, no two of them share
+/// a cache line.
 const SHARDS: usize = 8;
 
 /// How a call ended.
@@ -72,7 +73,7 @@ pub enum Rejection {
     Sealed,
     /// The node has no lease or is being removed, or the standby is stale.
     NoLease,
-    /// It is a change, and the cluster has no leader.
+    /// The request is a change, and the cluster has no leader.
     NoLeader,
     /// The request's framing, length, JSON or form data is invalid.
     Unreadable,

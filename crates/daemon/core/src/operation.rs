@@ -31,8 +31,8 @@ pub struct Service {
     pub errors: ErrorForm,
     /// Whether its endpoints and resources are regional or global.
     pub place: Place,
-    /// Whether its changes alter permissions. Such changes hold the account's permissions lock
-    /// exclusively, and all other changes of the account wait for it.
+    /// Whether the service's changes alter permissions. If so, each of them holds the account's
+    /// permissions lock exclusively, and all other changes of the account wait for it.
     pub changes_rights: bool,
     /// Whether user sessions without MFA may call it (STS API, GetSessionToken and
     /// GetFederationToken).
@@ -185,7 +185,7 @@ pub struct Op {
     pub is_long_read: bool,
 }
 
-/// How much free space a change needs.
+/// Whether a change may use reserved space when the store or the disk is nearly full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoragePriority {
     /// It may not use any reserve.
@@ -220,8 +220,8 @@ pub enum AuditClass {
     Read,
     /// Uses a key.
     Cryptographic,
-    /// Issues credentials. Nothing is stored, but CloudTrail records it as a change, as it does for
-    /// user sessions.
+    /// Issues credentials. Nothing is stored, but the call is recorded as a change, as AWS's
+    /// CloudTrail does for GetSessionToken and GetFederationToken.
     Issue,
     /// Changes state: its record is committed with the change.
     Mutation,

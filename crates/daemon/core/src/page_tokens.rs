@@ -2,15 +2,17 @@
 //! that item changes. The checksum detects mistakes; it needs no key, because a token grants nothing.
 //!
 //! A token is four bytes of checksum and the position, in base64url. The checksum also covers the
-//! name of the list, which holds everything that the token is tied to. A token depends on no state
-//! of the server, so it is valid on every node and after a restart.
+//! name of the list. The caller puts into that name everything that the token is tied to, such as
+//! the account and the filters. A token depends on no state of the server, so it is valid on every
+//! node and after a restart.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_crypto::digest::sha256;
 
-/// Begins the tokens of [`issue_bytes`]. A reader of any other form, which may not check more than
-/// the first byte or the encoding, thus refuses them instead of returning a wrong page.
+/// The first byte of the tokens of [`issue_bytes`]. Code that reads another token format may check
+/// only the first byte or the text encoding. This byte makes that code refuse these tokens, instead
+/// of returning a wrong page.
 const BINARY: &[u8] = &[0xfe];
 
 /// Returns the token that continues the list identified by `list` after `position`.

@@ -77,7 +77,8 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
         Some(following) => Box::pin(standby::run(call, following, run, needs_turn)).await,
         None => admit_and_run(call, run, needs_turn).await,
     };
-    // No key or plaintext leaves after `seal`. A change that was made is still reported.
+    // If the server was sealed while the call ran, the response is withheld, so that no key or
+    // plaintext leaves after sealing. The outcome of a change is still reported.
     let result = match call.core.records.is(Restriction::Sealed)
         && call.op.audit != AuditClass::Mutation
         && !call.is_committed()
@@ -86,7 +87,8 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
         false => result,
     };
     if call.is_dry_run && result.is_ok() {
-        // The real call follows, and is recorded.
+        // A successful dry run gets no audit record, because the real call follows it and is
+        // recorded.
         return result;
     }
     if is_left_to_leader(call, &result) {
@@ -96,7 +98,8 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
         spelling::warn_of_saved_policy(call);
     }
     let mut result = record(call, result).await;
-    // The outermost call waits, because an inner one runs under its locks.
+    // A revocation is acknowledged only once the journal has it. Only the outermost call waits for
+    // that, because a nested call would wait while the outer call's locks are held.
     if needs_turn && may_have_revoked(call, &result) {
         result = call.core.records.copy_revocation().await.and(result);
     }
@@ -123,7 +126,8 @@ async fn admit_and_run(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Ve
 }
 
 /// Returns whether the call may have revoked access. A repeated revocation counts too: it changes
-/// nothing, but its success confirms the first one, which may not have been copied yet.
+/// nothing, but its success confirms the first one, which may not have been copied to the journal
+/// yet.
 fn may_have_revoked<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
     scope::take_revocation()
         || (call.op.audit == AuditClass::Mutation
@@ -131,7 +135,8 @@ fn may_have_revoked<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
             && StoragePriority::of(call.op) != StoragePriority::Ordinary)
 }
 
-/// Charges the body of the current request to the party of `call`.
+/// Charges the memory of the current request's body to the [`Party`] of `call`, which is usually
+/// its account.
 pub fn assign_body(call: &Call<'_>) -> Result<(), Throttled> {
     body::assign(scheduling::party(call))
 }
@@ -290,7 +295,8 @@ pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result
     if call.is_committed() || call.is_nobodys() {
         return result;
     }
-    // If the change took effect, its record did too, and a second would contradict it.
+    // It is unknown whether the commit took effect. If it did, it included a record of success,
+    // which a record of this failure would contradict.
     if call.op.audit == AuditClass::Mutation && result.as_ref().is_err_and(Failure::is_uncertain) {
         return result;
     }

@@ -3,8 +3,8 @@
 use crate::operation::Op;
 pub use crate::operation::StoragePriority;
 
-/// The timers complete a scheduled deletion even in a nearly full store, so refusing one of these
-/// would lose data.
+/// The operations that cancel a scheduled deletion. The timers complete a deletion even in a nearly
+/// full store, so refusing its cancellation would lose data.
 pub const CANCELLATIONS: &[&str] = &[
     "CancelKeyDeletion",
     "RestoreBackup",
@@ -76,7 +76,8 @@ pub enum Overdraft {
     Refused,
     /// It replaces a policy, which can end access but also take space. It has a fixed allowance.
     Policy,
-    /// It only adds history, which compaction frees. It is throttled, unless it deletes a record.
+    /// It ends access, and adds only to etcd's revision history, which compaction frees. It is
+    /// throttled, unless it deletes a record.
     Throttled,
     /// It cancels a deletion, or is work that was scheduled earlier.
     Allowed,

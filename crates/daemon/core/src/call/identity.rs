@@ -19,8 +19,8 @@ impl Call<'_> {
         }
     }
 
-    /// Returns a borrowed form of that identity, or `None` if the caller has a session or an OIDC
-    /// token.
+    /// Returns a borrowed form of [`Self::recorded_identity`], or `None` if the caller has a
+    /// session or an OIDC token.
     pub(super) fn recorded_identity_view(&self) -> Option<IdentityView<'_>> {
         let caller = &self.caller;
         if self.web_identity.get().is_some() || caller.session.is_some() {
@@ -60,7 +60,8 @@ pub fn audit_identity(caller: &Caller) -> RecordedIdentity {
 }
 
 /// Returns the name by which the audit records of `account` identify `caller` when it starts a role
-/// session there. Another account learns only the IDs that its own events already contain.
+/// session there. If the caller belongs to another account, the name has only the caller's account
+/// ID and user ID, which the events of `account` already contain.
 pub fn person_for(caller: &Caller, account: AccountId) -> Option<String> {
     match &caller.identity {
         Identity::Service | Identity::Web(_) | Identity::Anonymous => None,

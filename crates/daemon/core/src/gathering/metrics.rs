@@ -49,7 +49,7 @@ impl Message for List {
 struct Part {
     #[n(0)]
     series: BTreeMap<ByteVec, SeriesRecord>,
-    /// Whether others follow. If so, `series` is full.
+    /// Whether more series follow. If so, `series` has as many entries as the limit allows.
     #[n(1)]
     has_more: bool,
 }

@@ -61,7 +61,8 @@ impl<'r> Attempts<'r> {
         match failure {
             Failure::Conflict => {
                 self.cause = Cause::Contention;
-                // Retries on one key run in sequence, so each competes only with first attempts.
+                // The lock makes the retries on one key run in sequence. A retry can then conflict
+                // only with the first attempts of other calls, and not with their retries.
                 if let (None, Some(key)) = (&self.retry_lock, self.call.first_key_id()) {
                     self.retry_lock = Some(core.locks.write(RETRY_LOCK, &key).await);
                 }
@@ -87,8 +88,9 @@ impl<'r> Attempts<'r> {
 
 /// Applies the fault rules of a development server.
 ///
-/// Rules match on keys, which only authorization resolves. The first attempt authorizes the call
-/// again, because a fault may delay it.
+/// Rules can match on the call's keys, and only authorization resolves those, so the call is
+/// authorized here. The first attempt authorizes it again, because permissions may change while a
+/// fault delays the call.
 async fn inject_fault(
     call: &Call<'_>,
     hooks: &dyn Hooks,

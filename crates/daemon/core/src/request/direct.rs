@@ -1,5 +1,6 @@
-//! Requests that an operation sends exactly as if its caller had sent them. Unlike a [`Nested`] call
-//! of a service, they have the caller's own origin.
+//! Requests that an operation sends exactly as if its caller had sent them. Unlike a [`Nested`]
+//! call of a service, they keep the caller's own source address, and no calling service is
+//! asserted.
 
 use serde_json::Value;
 use strongroom_aws::error::KmsException;
@@ -43,7 +44,8 @@ impl Request<'_> {
         }
     }
 
-    /// Returns the response, which is null for an operation without one. A rehearsal commits nothing.
+    /// Returns the response, which is null for an operation without one. With `is_rehearsal`, the
+    /// request is a dry run and commits nothing.
     pub async fn send(mut self, outer: &Call<'_>, is_rehearsal: bool) -> Result<Value, Failure> {
         if let Value::Object(members) = &mut self.input {
             members.retain(|_, value| !value.is_null());
@@ -70,7 +72,7 @@ impl Request<'_> {
     }
 }
 
-/// Returns the result of a [`Precondition`].
+/// Fails unless `is_unchanged`, with the error that a [`Precondition`] should return.
 pub fn require_unchanged(is_unchanged: bool) -> Result<(), Failure> {
     match is_unchanged {
         true => Ok(()),

@@ -73,7 +73,8 @@ impl<'n> Nested<'n> {
     }
 }
 
-/// Runs a prepared call, whose denial also explains that of `outer`.
+/// Runs the prepared call `inner`. If it is denied, the reason is noted as the reason for the
+/// denial of `outer` too.
 pub async fn answer<Response: Shape>(
     outer: &Call<'_>,
     inner: &Call<'_>,

@@ -1,4 +1,5 @@
-//! Selects the party that a call is charged to, and the queues in which it waits before it starts.
+//! Selects the [`Party`] whose fair share of the server a call uses, and the queues in which it
+//! waits before it starts.
 
 use std::pin::{Pin, pin};
 
@@ -37,7 +38,8 @@ pub(super) fn party(call: &Call<'_>) -> Party {
     }
 }
 
-/// Waits until the call may start. Returns the place, if any, to hold until it ends.
+/// Waits until the call may start. If a queue limits how many calls of its kind run at once,
+/// returns the call's place there, which must be held until the call ends.
 pub(super) async fn start(call: &Call<'_>) -> Result<Option<Place>, Throttled> {
     let queues = &call.core.queues;
     let place = match call.op.audit {

@@ -26,11 +26,14 @@ const SERVICES: [&str; 7] = [
     "strongroom",
     "sts",
 ];
-/// The permission of operations that read the audit log, which has only this site's calls.
+/// The permission of operations that read the audit log. A standby does not answer them, because
+/// its log has only the calls of its own site.
 const READS_AUDIT_LOG: &str = "cloudtrail:LookupEvents";
 /// Substrings of the names of the KMS operations that only decrypt or verify an earlier result.
 const OPENING: [&str; 3] = ["Decapsulate", "Decrypt", "Verify"];
-/// The main site writes the file that confirms an intent within about a second.
+/// How long a call waits for an intent to be confirmed. An intent is a commit that the main site
+/// has announced in the journal, but that may still fail. The journal file that confirms it follows
+/// within about a second.
 const CONFIRMATION_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Returns whether a serving standby answers `op`.
@@ -46,8 +49,9 @@ pub fn refusal(following: &Following) -> Failure {
     refuse_with(KmsException::UnsupportedOperation, message)
 }
 
-/// Runs `call`, and retries it if it fails and the journal has new entries. Any refusal may be due
-/// to an unknown key, version or grant, because errors hide which of those exist.
+/// Runs `call`, and retries it if it fails and the journal has new entries. Refusals are retried
+/// regardless of their error, because errors hide whether a key, version or grant exists. Any
+/// refusal may therefore be due to a record that the standby has not received yet.
 pub(super) async fn run(
     call: &Call<'_>,
     following: &Following,
@@ -75,7 +79,8 @@ pub(super) async fn run(
             failure if failure.refusal().exception == KmsException::Throttling.into() => false,
             // Only the outermost call retries, because it is the one that was scheduled.
             Failure::Refused(_) => needs_turn && !has_looked,
-            // A promotion or a new domain key can interrupt the second attempt too.
+            // Other failures are retried until the time limit, not only once, because a promotion
+            // or a new domain key can interrupt the second attempt too.
             _ => start.elapsed() < CONFIRMATION_WAIT_MAX,
         };
         let is_unconfirmed = matches!(failure, Failure::Internal(Cause::UnconfirmedKey));
@@ -100,7 +105,8 @@ pub(super) fn check_keys(
         if is_use && key.record.key_store.is_some() {
             return Err(Restriction::ReadOnly.into());
         }
-        // The commit of an intent can still fail, and data under its material would then be lost.
+        // The commit that adds an unconfirmed key's material can still fail at the main site. Data
+        // encrypted under that material would then be lost, so the key may only decrypt and verify.
         if key.is_unconfirmed && !OPENING.iter().any(|part| call.op.name.contains(part)) {
             return Err(Cause::UnconfirmedKey.into());
         }
