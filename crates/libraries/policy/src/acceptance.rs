@@ -1,5 +1,5 @@
-//! Checks that IAM applies to a new policy beyond its grammar. Stored policies are never checked
-//! again: they are evaluated as they are.
+//! The checks beyond the grammar that IAM applies to a new policy. Stored policies are never
+//! checked again, and are evaluated even if they would fail these checks.
 
 use crate::document::Listed;
 use crate::pattern::is_everything;

@@ -50,7 +50,8 @@ mod tests {
     use super::{Answers, REMEMBERED};
     use crate::context::{Context, Undetermined, Values};
 
-    /// Says of each key its own name, but nothing of `broken`, and notes what it was asked.
+    /// A context that records the keys that are looked up. Each key's value is its own name, except
+    /// that `broken` is undetermined.
     #[derive(Default)]
     struct Asked(RefCell<Vec<String>>);
 

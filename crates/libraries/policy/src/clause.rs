@@ -143,8 +143,9 @@ impl Clause {
         Some((&self.key, prefixes.collect::<Option<_>>()?))
     }
 
-    /// Returns the result of an ordering comparison with the current time, if that result is the
-    /// same at both ends of `period`.
+    /// Evaluates a "before" or "after" test of the request's time, when only its `period` is known.
+    /// Returns `None` for any other test, or if the result differs between the two ends of
+    /// `period`.
     #[cold]
     fn holds_throughout(
         &self,
@@ -376,8 +377,8 @@ fn equals_folded(
 }
 
 /// An upper bound on the ratio of the byte lengths of two strings with the same lower-case form.
-/// Folding shrinks U+212A from three bytes to one, and grows a character by at most three bytes for
-/// two.
+/// Folding shrinks U+212A from three bytes to one, and at most grows a character from two bytes to
+/// three. The ratio is therefore at most 3 × 1.5.
 const FOLDING_GROWTH_MAX: usize = 5;
 
 fn same_folded(one: &str, other: &str) -> bool {

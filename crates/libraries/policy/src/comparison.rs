@@ -14,8 +14,8 @@ struct Term<'c> {
     clauses: &'c [Clause],
 }
 
-/// Returns false only if `before` is allowed for all values of the undetermined condition keys for
-/// which `after` is.
+/// Returns whether `after` may allow the request for values of the undetermined condition keys for
+/// which `before` denies it. In doubt it returns true.
 pub fn allows_more(before: &Case<'_>, after: &Case<'_>) -> bool {
     if !is_possibly_allowed(after) || is_always_allowed(before) {
         return false;

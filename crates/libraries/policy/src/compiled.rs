@@ -98,7 +98,8 @@ impl CompiledPolicy {
         Some(self.statements.get(index)?.effect)
     }
 
-    /// Returns whether an Allow covers `action`, whatever its other elements say.
+    /// Returns whether an Allow covers `action`, regardless of its principals, resources and
+    /// conditions.
     pub fn could_allow(&self, action: &str) -> bool {
         self.of(Effect::Allow)
             .any(|(_, statement)| statement.has_action(action))
@@ -130,8 +131,9 @@ impl CompiledPolicy {
         std::ptr::eq(self, other) || self.covering(actions).eq(other.covering(actions))
     }
 
-    /// Returns the last part of each ARN of `service` that its statements for `actions` list.
-    /// Variables have their values from `context`, and wildcards stay as they are.
+    /// Returns the resource part, after the fifth colon, of each ARN of `service` that the
+    /// statements for `actions` list. Variables are replaced with their values from `context`, and
+    /// wildcards are kept.
     pub fn resources(&self, service: &str, actions: &[&str], context: &dyn Context) -> Vec<String> {
         let patterns = self
             .covering(actions)
@@ -303,7 +305,8 @@ impl CompiledStatement {
         Ok(matches.then_some(word))
     }
 
-    /// Tests the resource and the conditions. An undetermined test passes only for `favoured`.
+    /// Tests the resource and the conditions. An undetermined test passes only if the statement's
+    /// effect is `favoured`.
     #[cold]
     fn holds_favouring<'q>(&'q self, favoured: Effect, question: &PolicyRequest<'q>) -> bool {
         let assumed = self.effect == favoured;

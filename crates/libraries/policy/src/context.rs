@@ -55,8 +55,9 @@ pub trait Context {
     /// they cannot be determined.
     fn values(&self, key: &str) -> Result<Values<'_>, Undetermined>;
 
-    /// Returns the first and the last second of the requests in question, if their time is
-    /// undetermined. A comparison with the time is then determined if it holds at both, or at neither.
+    /// For a context that stands for all requests in a period, returns the first and the last
+    /// second of that period. The request's time is undetermined then, but a "before" or "after"
+    /// condition still has a result if it is the same at both ends.
     fn period(&self) -> Option<[i64; 2]> {
         None
     }

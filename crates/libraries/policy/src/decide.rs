@@ -1,5 +1,5 @@
-//! Decides whether a request is allowed (docs/design/authorization.md, "Policy evaluation"). Any
-//! error during evaluation denies the request.
+//! Decides whether a request is allowed (docs/design/authorization.md, "Policy evaluation"). The
+//! steps below have the numbers of that section. Any error during evaluation denies the request.
 
 use crate::case::{CallerKind, Case, GrantMatch, ResourcePolicy, Word};
 use crate::compiled::{CompiledPolicy, PolicyRequest};
@@ -36,7 +36,9 @@ pub fn is_always_allowed(case: &Case<'_>) -> bool {
     is_allowed_favouring(Effect::Deny, case)
 }
 
-// INVARIANT: one more matching Allow never denies, and one more matching Deny never allows.
+// INVARIANT: an additional matching Allow never turns a decision into a denial, and an additional
+// matching Deny never turns it into an allow. Assuming that the undetermined statements of one
+// effect match, and the others do not, therefore gives the most or the least permissive result.
 fn is_allowed_favouring(effect: Effect, case: &Case<'_>) -> bool {
     let mut question = PolicyRequest::of(case);
     question.favoured = Some(effect);
@@ -147,7 +149,7 @@ impl<'c> Evaluation<'c> {
         Err(Denial::Missing(PolicyType::Resource))
     }
 
-    /// Decides a request whose caller no matching Allow of the resource policy names.
+    /// Decides a request for which the resource policy has no matching Allow.
     fn unnamed(&self) -> Result<Matched, Denial> {
         match self.case.resource_policy {
             ResourcePolicy::Beside(_) => self.without_resource_policy(),

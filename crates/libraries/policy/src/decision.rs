@@ -72,7 +72,8 @@ impl From<Undetermined> for Denial {
 /// The types of policy, in the order in which they are searched for a Deny.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PolicyType {
-    /// A limit that an account's administrators impose on all of its principals.
+    /// A limit that an operator imposes on all principals of an account, like a service control
+    /// policy in AWS.
     Guardrail,
     /// The policy of the resource: a key policy, a trust policy.
     Resource,

@@ -68,7 +68,8 @@ pub enum Problem {
     RepeatedSid(String),
     /// The condition operator does not exist.
     Operator(String),
-    /// ForAllValues on a key with one value, which an absent key satisfies.
+    /// ForAllValues is used on a single-valued key. The condition would also hold for requests that
+    /// lack the key.
     OverlyPermissive,
 }
 

@@ -38,9 +38,9 @@ pub(crate) fn document(json: &Json, grammar: Grammar) -> Result<Document, Policy
     })
 }
 
-/// Applies IAM's further rules for new trust policies to one whose grammar was checked: no
-/// NotPrincipal, no bare `*` as the principal, and no statement without actions. Stored policies
-/// may contain these, and are still evaluated.
+/// Applies IAM's further rules to a new trust policy whose grammar was checked: no NotPrincipal, no
+/// bare `*` as the principal, and no statement without actions. Stored policies may contain these,
+/// and are still evaluated.
 pub(crate) fn require_trust(json: &Json) -> Result<(), PolicyError> {
     let statements = match json {
         Json::Object(members) => find(members, "Statement"),
@@ -339,8 +339,8 @@ fn condition(
     })
 }
 
-/// KMS Developer Guide, kms:EncryptionContext:context-key: a pair has one value, so ForAllValues on it is
-/// refused when the policy is stored.
+/// KMS Developer Guide, kms:EncryptionContext:context-key: the key of one encryption context pair
+/// or request tag is single-valued, so a policy that applies ForAllValues to it is refused.
 fn is_single_valued_pair(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     key.starts_with("kms:encryptioncontext:") || key.starts_with("aws:requesttag/")

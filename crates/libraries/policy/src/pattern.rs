@@ -1,5 +1,5 @@
-//! Wildcard patterns of the policy language: `*` is any run of characters, `?` any one. Never takes more
-//! steps than the pattern's characters times the text's.
+//! Wildcard patterns of the policy language: `*` is any run of characters, `?` any one. Matching
+//! takes at most the length of the pattern times the length of the text in steps.
 
 /// One element of a pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -8,7 +8,7 @@ pub(crate) enum Symbol {
     Run,
     /// `?`.
     One,
-    /// A literal character. A `*` that comes from a variable is one too.
+    /// A literal character. A `*` that comes from a variable is literal too.
     Char(char),
 }
 

@@ -185,8 +185,9 @@ impl Policy {
         self.json.to_pretty()
     }
 
-    /// Whether the policy gives the root of `account` all that [`default_key_policy`] gives it: some
-    /// statement allows the account `kms:*` on `*` without conditions, and none denies anything to anyone.
+    /// Returns whether the policy gives the root of `account` all the permissions that
+    /// [`default_key_policy`] gives it. That is so if a statement allows the account `kms:*` on `*`
+    /// without conditions, and there is no Deny.
     pub fn delegates_everything_to(&self, account: &AccountId) -> bool {
         let statements = &self.statements;
         statements.iter().all(|one| one.effect == Effect::Allow)

@@ -4,7 +4,7 @@ use strongroom_base::id::AccountId;
 
 use crate::arn::Arn;
 
-/// A principal of a key policy.
+/// A principal of a resource policy or trust policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Principal {
     /// `*` or `{"AWS": "*"}`: everyone.
@@ -25,7 +25,8 @@ pub enum Principal {
         /// The ARN as written.
         arn: Arn,
     },
-    /// An identity by its unique id (`AIDA…`, `AROA…`), as stored policies show deleted ones.
+    /// An identity by its unique id (`AIDA…`, `AROA…`), which is how a stored policy names a user
+    /// or role, and how the API shows a deleted one.
     UniqueId(String),
     /// `{"Service": …}`: an AWS service.
     Service(String),

@@ -8,7 +8,9 @@ use crate::pattern::matches_ignoring_case;
 use crate::policy::Policy;
 use crate::principal::Principal;
 
-/// Claims that name the tenant. AWS insists on those of [`required_claims`], but these are as safe.
+/// Further claims that name the *tenant*, the one customer of the issuer that a role is meant for.
+/// AWS accepts only the claims of [`required_claims`], but a condition on one of these is equally
+/// safe.
 const OTHER_TENANT_CLAIMS: &[&str] = &[
     // GitHub.
     "enterprise",
@@ -41,7 +43,7 @@ const PUBLIC_ISSUERS: &[&str] = &[
     "www.amazon.com",
     "www.facebook.com",
 ];
-/// The mail domains in which those issuers give an address to anyone.
+/// The mail domains in which the [`PUBLIC_ISSUERS`] give an address to anyone.
 const PUBLIC_MAIL_DOMAINS: &[&str] = &[
     "gmail.com",
     "googlemail.com",
@@ -49,7 +51,7 @@ const PUBLIC_MAIL_DOMAINS: &[&str] = &[
     "icloud.com",
     "outlook.com",
 ];
-/// Their claims that name a person or an organization.
+/// The claims of the [`PUBLIC_ISSUERS`] that name a person or an organization.
 const PERSON_CLAIMS: &[&str] = &[
     "sub",
     "email",
@@ -60,7 +62,8 @@ const PERSON_CLAIMS: &[&str] = &[
     "google/organization_number",
 ];
 
-/// A shared issuer that a statement trusts without naming a tenant. It displays as IAM's refusal.
+/// A shared issuer that a statement trusts without naming a tenant. Its `Display` text is IAM's
+/// error message for that policy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpenTrust {
     /// The Federated principal, as written.
@@ -87,7 +90,7 @@ pub fn open_trust(policy: &Policy) -> Option<OpenTrust> {
 }
 
 /// As [`open_trust`], but also finds an issuer with public sign-up for which an Allow names no
-/// person. AWS accepts such a policy, because a public application needs it.
+/// person. AWS accepts that Allow, because an application that is open to the public needs it.
 pub fn public_trust(policy: &Policy) -> Option<OpenTrust> {
     open_trust(policy).or_else(|| find_provider(policy, public_provider))
 }
@@ -111,7 +114,8 @@ fn find_provider(
         })
 }
 
-/// Returns the claims of which AWS requires one, or `None` if the issuer is not shared.
+/// Returns the claims that name the issuer's tenant, or `None` if the issuer is not shared. AWS
+/// requires a condition on one of them.
 fn required_claims(issuer: &str) -> Option<&'static [&'static str]> {
     match issuer {
         "token.actions.githubusercontent.com" => Some(&["sub", "job_workflow_ref"]),
@@ -206,7 +210,8 @@ fn public_provider(provider: &str, conditions: &[Condition]) -> Option<OpenTrust
         .iter()
         .any(|public| public.eq_ignore_ascii_case(issuer.trim_end_matches('/')));
     let names_people = |condition: &Condition| {
-        // A wildcard before the domain of an organization admits no stranger.
+        // `*@example.com` admits only the members of that organization. So an address is reduced to
+        // its domain before the check for wildcards, unless anyone can get an address there.
         let mut condition = condition.clone();
         for value in &mut condition.values {
             if let Some((_, domain)) = value.rsplit_once('@')
@@ -239,7 +244,8 @@ fn names_tenant(condition: &Condition, key: &str, prefixes: &[&str]) -> bool {
         Comparison::StringLike => &['*', '?'],
         _ => return false,
     };
-    // A name after a wildcard does not count: a stranger can put it into the name of a branch.
+    // The tenant's name must come before the first wildcard. After a wildcard it proves nothing,
+    // because another customer can put that name into the name of a branch.
     !condition
         .values
         .iter()
@@ -253,7 +259,8 @@ fn names_tenant(condition: &Condition, key: &str, prefixes: &[&str]) -> bool {
 /// Returns the text before the first part that the caller can choose, if there is such a part.
 fn fixed_start<'v>(value: &'v str, wildcards: &[char]) -> Option<&'v str> {
     let variables = value.match_indices("${").map(|(at, _)| at).filter(|at| {
-        // The role's owner sets its tags.
+        // A variable for a tag of the role counts as fixed, because the role's owner sets it, not
+        // the caller.
         let rest = value.get(*at..).unwrap_or_default();
         !["${aws:ResourceTag/*", "${iam:ResourceTag/*"]
             .iter()

@@ -1,23 +1,28 @@
 //! Tags, encryption context and claims whose names differ only in case share one condition key.
 //!
-//! A test in a Deny passes if it does for any spelling, so adding one never lifts a Deny. A test in
-//! an Allow reads the spelling that the policy uses, and otherwise must pass for all of them.
+//! Each of those names is a *spelling* of the key. A test in a Deny passes if it passes for any
+//! spelling, so a caller cannot lift a Deny by adding a spelling. A test in an Allow reads the
+//! spelling that the policy uses. If the request lacks that spelling, the test must pass for all of
+//! them.
 
 use crate::context::{Context, Undetermined, Values, folded};
 use crate::document::Effect;
 
-/// With more combinations of spellings in one test, it passes in a Deny and fails in an Allow.
+/// The most combinations of spellings that one test tries. If there are more, the test passes in a
+/// Deny and fails in an Allow.
 const COMBINATIONS_MAX: usize = 256;
 
 /// A context in which each key has only one of its spellings.
 struct Combination<'c> {
     context: &'c dyn Context,
     candidates: &'c [(String, Vec<Values<'c>>)],
-    /// Has one digit for each key, whose base is the number of its candidates.
+    /// Selects one spelling of each key. It is a mixed-radix number with one digit for each key,
+    /// whose base is the number of that key's candidates.
     number: usize,
 }
 
-/// Repeats an undetermined `test` for the spellings of `keys`, which are as the policy writes them.
+/// Repeats a `test` that was undetermined, once for each combination of the spellings of `keys`.
+/// `keys` must be in the letter case that the policy uses. Fails if no key has several spellings.
 #[cold]
 pub(crate) fn test_each<'k>(
     effect: Effect,

@@ -5,7 +5,7 @@ fn check(statement: &str, grammar: Grammar, wanted: Result<(), IamRejection<'_>>
     let text = format!(r#"{{"Statement":{{"Effect":"Allow",{statement}}}}}"#);
     let policy = Policy::parse(&text, grammar).unwrap();
     assert_eq!(require_accepted(&policy), wanted, "{text}");
-    // What is stored goes on being read.
+    // A stored policy must still parse, even if IAM would reject it as a new one.
     assert!(Policy::parse_stored(&text, grammar).is_ok(), "{text}");
 }
 

@@ -25,7 +25,8 @@ const RESTRICTING_KEYS: &[&str] = &[
     "s3:dataaccesspointaccount",
     "s3:dataaccesspointarn",
 ];
-/// Address ranges with shorter prefixes are public. Every private IPv4 range is within this limit.
+/// An address range whose prefix is shorter than this counts as public. No private IPv4 range has a
+/// shorter prefix.
 const IPV4_PREFIX_MIN: u32 = 8;
 const IPV6_PREFIX_MIN: u32 = 32;
 
@@ -49,7 +50,7 @@ fn names_anyone(statement: &Statement) -> bool {
 
 fn restricts(condition: &Condition) -> bool {
     let operator = &condition.operator;
-    // Both match requests that lack the key.
+    // IfExists and ForAllValues both match requests that lack the key, so they restrict nothing.
     if operator.if_exists || operator.set == Some(SetOperator::ForAllValues) {
         return false;
     }
@@ -78,7 +79,8 @@ fn is_fixed(key: &str, value: &str) -> bool {
     !value.contains(['*', '?', '$']) && !folds_to(value, "anonymous")
 }
 
-/// Uses the evaluator's parser, so that both agree on the addresses in a range.
+/// Returns whether `range` is too small to count as public. It uses the evaluator's parser, so that
+/// this check and the evaluator agree on the addresses in a range.
 fn is_narrow(range: &str) -> bool {
     match parse_block(range) {
         Some(block) if block.is_ipv4() => block.prefix_length() >= IPV4_PREFIX_MIN,

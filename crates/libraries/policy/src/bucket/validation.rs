@@ -150,7 +150,8 @@ fn check_key<'p>(key: &'p str, actions: &[&str]) -> Result<(), InvalidStatement<
         },
         "kms" => return Err(InvalidStatement::ConditionWithoutAction(key)),
         service if SESSION_KEY_SERVICES.contains(&service) => true,
-        // An identity provider. Its host can lack a dot on a private network.
+        // Any other prefix must be the host of an identity provider. On a private network a host
+        // can lack a dot, and it is then recognized by a standard claim.
         host => {
             // A port puts another colon before the claim.
             let claim = name.rsplit(':').next().unwrap_or(name);
@@ -160,8 +161,9 @@ fn check_key<'p>(key: &'p str, actions: &[&str]) -> Result<(), InvalidStatement<
     is_known.then_some(()).ok_or(unknown)
 }
 
-/// A Deny by an object's tag must apply to each listed action. DeleteObject and PutObject see no
-/// existing tags, so listing them beside GetObject would only appear to protect the object.
+/// Requires each listed action of a Deny that tests `s3:ExistingObjectTag` to have that key.
+/// DeleteObject and PutObject do not have it, so listing them beside GetObject would only appear to
+/// protect the object.
 fn check_deny_by_tag<'p>(
     statement: &Statement,
     key: &'p str,

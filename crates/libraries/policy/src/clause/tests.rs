@@ -6,7 +6,7 @@ use crate::context::{Context, MapContext, Undetermined, Values};
 use crate::document::Effect;
 use crate::policy::{Grammar, Policy};
 
-/// The one condition of a policy with this block.
+/// Compiles a Condition block that has exactly one condition.
 fn clause(block: &Value) -> Clause {
     let policy = json!({"Version": "2012-10-17", "Statement": {
         "Effect": "Allow", "Action": "*", "Resource": "*", "Condition": block}});
@@ -21,7 +21,8 @@ fn clause(block: &Value) -> Clause {
     Clause::new(condition, policy.version())
 }
 
-/// Null is an absent key, a text the value of a key that has one, a list those of one that can have several.
+/// Returns a context in which `value` defines the key `k:k`. Null leaves the key absent, a string
+/// makes it single-valued, and a list makes it multivalued.
 fn context(value: &Value) -> MapContext {
     let mut context = MapContext::default();
     context.set_one("aws:username", "al*ce");
@@ -38,7 +39,7 @@ fn context(value: &Value) -> MapContext {
     context
 }
 
-/// Checks whether `operator` on these policy values holds of the request's value.
+/// Checks the result of comparing the `request` value with the `policy` values under `operator`.
 fn check(operator: &str, policy: &Value, request: &Value, holds: bool) {
     let block = json!({operator: {"k:K": policy}});
     let found = clause(&block).holds(Effect::Allow, &Answers::of(&context(request)));
@@ -420,7 +421,7 @@ fn arns() {
     }
 }
 
-/// A context whose keys cannot be had.
+/// A context in which every key is undetermined.
 struct Failing;
 
 impl Context for Failing {

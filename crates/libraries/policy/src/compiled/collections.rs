@@ -1,5 +1,8 @@
-//! Distinguishes a Deny of some members of a collection from a Deny that only lists the permitted
-//! actions. A collection is the set of ARNs that share a prefix ending in a slash.
+//! Decides which members of a collection a Deny hides from a listing. A *collection* is the set of
+//! ARNs that share a prefix ending in a slash, such as the parameters under a path.
+//!
+//! A Deny of particular members hides them. A Deny that only confines the caller to some actions,
+//! and has the listing action in its NotAction, hides nothing (docs/design/parameters.md).
 
 use super::{CompiledPolicy, CompiledStatement, PolicyRequest, Resources};
 use crate::case::Case;
@@ -21,7 +24,8 @@ pub enum Coverage {
 }
 
 impl CompiledPolicy {
-    /// Returns whether a Deny covers `action`, whatever its other elements say.
+    /// Returns whether a Deny covers `action`, regardless of its principals, resources and
+    /// conditions.
     pub fn could_deny(&self, action: &str) -> bool {
         self.of(Effect::Deny)
             .any(|(_, statement)| statement.has_action(action))
@@ -39,9 +43,9 @@ impl CompiledPolicy {
             .unwrap_or(Coverage::Nothing)
     }
 
-    /// Returns whether a Deny matches `member` and does not exempt `listing`. The `listing` case
-    /// has the same resource, the action that reads collections, and no facts about a single
-    /// member.
+    /// Returns whether a Deny matches the request `member` and does not exempt `listing`. `listing`
+    /// must have the same resource, but the action that lists collections. The condition keys that
+    /// describe a single member, such as its tags, must be undetermined in it.
     pub fn denies_member(
         &self,
         member: &Case<'_>,
@@ -71,10 +75,12 @@ impl CompiledPolicy {
     }
 
     /// Returns whether `deny` exempts a listing. It does if its NotAction names the listing action
-    /// and it singles out no member: it covers the whole of the outermost collection, or else of
-    /// the widest collection that this policy allows the caller to list.
+    /// and it singles out no member. It singles out no member if it covers all of the outermost
+    /// collection, or all of the widest collection that this policy allows the caller to list.
     // INVARIANT: neither the requested collection nor another policy affects the result. Otherwise
-    // a longer path or a narrow session would reveal a denied subtree.
+    // a caller could list a denied subtree by requesting exactly that subtree, or by using a
+    // session policy that allows only that subtree: the Deny would cover all of it, and so count as
+    // exempting.
     fn spares(&self, deny: &CompiledStatement, listing: &Case<'_>) -> Result<bool, Undetermined> {
         if !matches!(deny.actions, Some(Listed::AllBut(_))) || deny.has_action(listing.action) {
             return Ok(false);
@@ -137,7 +143,8 @@ impl CompiledStatement {
     }
 }
 
-/// Returns [`Coverage::Part`] unless one of the others is certain.
+/// Returns how much of the collection `prefix` the `pattern` matches. In doubt, that is
+/// [`Coverage::Part`].
 fn coverage(pattern: &ResourcePattern, prefix: &Cut<'_>, context: &dyn Context) -> Coverage {
     let (heads, last) = match pattern {
         ResourcePattern::Everything => return Coverage::Whole,

@@ -1,8 +1,8 @@
 //! Groups resources by the statements that match them, so that one decision serves a whole group.
 //!
 //! A decision depends only on the effect of each statement and on whether it matches. A
-//! [`Signature`] records exactly that for a fixed list of at most 32 actions. The condition keys
-//! must have the same values for all of these actions.
+//! [`Signature`] records exactly that for one resource and a fixed *action list* of at most 32
+//! actions. The condition keys must have the same values for all of these actions.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -19,18 +19,19 @@ use crate::resource::{ResourcePattern, cut};
 /// The estimated memory of a principal, resource or condition value, apart from its text.
 const VALUE_BYTES: usize = 96;
 
-/// The statements of a resource policy that cover any action of the list.
+/// The statements of a resource policy that cover any action of the action list.
 pub struct Excerpt(Box<[Arc<Rule>]>);
 
 /// Shares equal statements between excerpts.
 #[derive(Default)]
 pub struct StatementPool {
     rules: HashSet<Arc<Rule>>,
-    /// The size above which unused rules are dropped.
+    /// When the pool has more rules than this, those that no excerpt uses are dropped.
     sweep_above: usize,
 }
 
-/// Resources with equal signatures have equal decisions for one caller, apart from grants.
+/// The statements that match one resource. For one caller, resources with equal signatures have
+/// equal decisions, apart from grants.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Signature {
     resource: Vec<(u32, Effect, Match)>,
@@ -47,7 +48,8 @@ pub struct Classifier<'c> {
 
 type Match = Result<Option<Word>, Undetermined>;
 
-/// A statement without its Sid, whose actions are replaced by one bit for each action of the list.
+/// A statement without its Sid, whose actions are replaced by one bit for each action of the action
+/// list.
 #[derive(PartialEq, Eq, Hash)]
 struct Rule {
     actions: u32,
@@ -105,7 +107,8 @@ impl Excerpt {
 }
 
 impl<'c> Classifier<'c> {
-    /// `policies` are all guardrails, identity policies and session policies of the caller.
+    /// Creates a classifier for the action list `actions`. `policies` are all guardrails, identity
+    /// policies and session policies of the caller.
     pub fn new(
         caller: Caller<'c>,
         boundary: Option<&'c CompiledPolicy>,

@@ -35,7 +35,7 @@ fn identity(list: &Value) -> CompiledPolicy {
     compile(&statements(list), Grammar::Identity)
 }
 
-/// An identity policy that allows everything, or nothing that is asked for.
+/// An identity policy that allows either all KMS actions or none of them.
 fn own(allows: Allows) -> CompiledPolicy {
     let action = match allows {
         Allows::Yes => "kms:*",
@@ -50,7 +50,8 @@ enum Allows {
     No,
 }
 
-/// A statement of a key policy about kms:Encrypt, by these members for the principal.
+/// A key policy statement for kms:Encrypt. `principal` is an object with its Principal or
+/// NotPrincipal element.
 fn about(effect: &str, principal: &Value) -> Value {
     let mut statement = json!({"Effect": effect, "Action": "kms:Encrypt", "Resource": "*"});
     for (name, value) in principal.as_object().unwrap() {
@@ -127,7 +128,7 @@ fn web() -> Caller<'static> {
 
 const NO_KEYS: &MapContext = &MapContext::new();
 
-/// kms:Encrypt on the key of `owner`, no policy of any type.
+/// A request for kms:Encrypt on a key of `owner`, without any policy.
 fn case<'c>(caller: &'c Caller<'c>, owner: &str) -> Case<'c> {
     Case {
         action: "kms:Encrypt",
@@ -158,8 +159,8 @@ fn at(policy_type: PolicyType, policy: usize, statement: usize) -> At {
     }
 }
 
-/// What of a caller's own policies allows: identity, boundary, session. A boundary and session policies are
-/// always there.
+/// Whether the caller's identity policy, boundary and session policy allow the request, in that
+/// order. All three always exist.
 type Own = [Allows; 3];
 
 const OWNS: [Own; 8] = {
@@ -176,7 +177,8 @@ const OWNS: [Own; 8] = {
     ]
 };
 
-/// What a path leads to, by the table of the design page.
+/// The expected outcome of a `Path` (`yes`, `limits` or `own`; any other text denies), by the table
+/// in docs/design/authorization.md, "Policy evaluation".
 fn expected(path: &str, [identity, boundary, session]: Own) -> Outcome {
     let asked = match path {
         "yes" => &[][..],
@@ -195,7 +197,7 @@ fn expected(path: &str, [identity, boundary, session]: Own) -> Outcome {
     first.map_or(Outcome::Allowed, |(_, policy_type)| missing(*policy_type))
 }
 
-/// Checks that for every state of the caller's own policies this case goes this path.
+/// Checks that `case` has the outcome of `path` for every combination of the caller's own policies.
 fn check_path(case: &Case<'_>, path: &str, told: &str) {
     for state in OWNS {
         let [identity, boundary, session] = state.map(own);
@@ -738,7 +740,7 @@ fn not_principal_spares_nobody_with_a_boundary() {
         (json!({"AWS": [HOME, ROLE, SESSION]}), session(), false),
         (json!({"AWS": [HOME, FEDERATED]}), federated(), false),
         (json!("*"), user(), false),
-        // Services have no boundary, whatever the case says.
+        // A service has no boundary, so the boundary in the `Case` is ignored.
         (json!({"Service": "s3.amazonaws.com"}), service(), true),
     ] {
         let allow = about("Allow", &json!({"Principal": "*"}));

@@ -86,7 +86,8 @@ proptest! {
     }
 }
 
-/// Numbers beyond the range of a double are JSON, but the other reader refuses them.
+/// Returns whether `text` may have an exponent. Numbers beyond the range of a double are valid
+/// JSON, but `serde_json` refuses them.
 fn huge(text: &str) -> bool {
     text.contains('e')
 }

@@ -3,7 +3,8 @@ use super::{Position, position, statement_places};
 /// A statement, and the line and column of its beginning and its end.
 type Placed<'t> = (&'t str, (usize, usize), (usize, usize));
 
-/// What each statement of `document` is, and where it begins (after what comes before it) and ends.
+/// Checks the text of each statement of `document`, and its position. A statement begins directly
+/// after the preceding token, including any white space.
 fn check(document: &str, expected: &[Placed<'_>]) {
     let places = statement_places(document).unwrap();
     let at = |offset| {

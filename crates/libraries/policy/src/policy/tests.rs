@@ -499,7 +499,7 @@ fn each_grammar_has_its_elements() {
     }
 }
 
-/// IAM takes an Id in identity policies, too, and it means nothing.
+/// IAM accepts an Id in identity policies too, and ignores it.
 #[test]
 fn every_policy_may_have_an_id() {
     let statement = r#""Effect":"Allow","Action":"sts:AssumeRole""#;
@@ -551,7 +551,7 @@ fn values_that_their_operator_cannot_read_are_refused() {
     }
 }
 
-/// Roles keep the trust policies that they have.
+/// A role's stored trust policy must stay readable, even if IAM would reject it as a new one.
 #[test]
 fn a_stored_trust_policy_may_say_what_no_new_one_may() {
     for statement in [

@@ -86,7 +86,7 @@ fn a_plain_decision_allocates_nothing() {
         session: Some(&identity),
         grants: &[],
     };
-    // The statement with NotPrincipal denies who has a boundary.
+    // The statement with NotPrincipal denies any caller that has a boundary.
     for (boundary, is_allowed) in [(None, true), (Some(identity[0]), false)] {
         let case = Case { boundary, ..case };
         let before = COUNT.with(Cell::get);

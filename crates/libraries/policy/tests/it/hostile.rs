@@ -1,5 +1,5 @@
-//! Policies as large and nested as they may be: what would take exponential time or unbounded memory would
-//! not end.
+//! Evaluates the largest and most deeply nested policies that are allowed. An implementation that
+//! needed exponential time or unbounded memory would never finish these tests.
 
 use serde_json::{Value, json};
 use strongroom_base::id::AccountId;
@@ -8,7 +8,7 @@ use strongroom_policy::{
     ResourcePolicy, decide,
 };
 
-/// Whether a user with this statement as its only policy may do this.
+/// Returns whether a user with this statement as its only policy may perform `action` on `arn`.
 fn allows(statement: &Value, action: &str, arn: &str, context: &MapContext) -> bool {
     let policy = json!({"Version": "2012-10-17", "Statement": statement}).to_string();
     let policy = Policy::parse(&policy, Grammar::Identity).unwrap();

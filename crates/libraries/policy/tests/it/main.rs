@@ -1,4 +1,5 @@
-//! What holds of every decision, whatever the policies and requests, and what a decision costs.
+//! Tests the properties that every decision has, for any policies and requests, and the cost of a
+//! decision.
 
 #[cfg(test)]
 mod allocations;

@@ -116,7 +116,7 @@ proptest! {
     }
 }
 
-/// The properties above would say nothing if scenes were all alike.
+/// The properties above would prove nothing if all generated scenes had the same outcome.
 #[test]
 fn scenes_have_every_outcome() {
     let mut runner = TestRunner::deterministic();

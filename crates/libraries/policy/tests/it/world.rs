@@ -1,4 +1,5 @@
-//! A small world of callers, and policies and requests about it that meet often.
+//! Generates callers, policies and requests from a few values, so that a statement often matches a
+//! request.
 
 use std::borrow::Cow;
 
@@ -202,7 +203,8 @@ pub(crate) fn document(statements: &[Value]) -> String {
     json!({"Version": "2012-10-17", "Statement": statements}).to_string()
 }
 
-/// The statements of every policy of a case, and the rest of it by indices.
+/// One generated `Case`: the statements of each of its policies, and its request. `caller` and
+/// `mode` are indexes that select the caller and the kind of resource policy.
 #[derive(Clone, Debug)]
 pub(crate) struct Scene {
     pub(crate) guardrails: Vec<Vec<Value>>,
@@ -219,7 +221,7 @@ pub(crate) struct Scene {
     keys: Vec<(&'static str, Vec<&'static str>)>,
 }
 
-/// A scene whose policies are read back from their pretty texts or not.
+/// Whether a scene's policies are compiled as written, or first pretty-printed and parsed again.
 #[derive(Clone, Copy)]
 pub(crate) enum Reading {
     AsWritten,
@@ -341,7 +343,7 @@ fn references(policies: &[CompiledPolicy]) -> Vec<&CompiledPolicy> {
     policies.iter().collect()
 }
 
-/// A context none of whose keys can be had.
+/// A context in which every key is undetermined.
 pub(crate) struct Failing;
 
 impl Context for Failing {
