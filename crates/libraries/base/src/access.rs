@@ -1,6 +1,8 @@
-//! Explains "Permission denied": which file is in the way, who owns it, and who is asking.
+//! Explains "Permission denied": which file or folder denies access, who owns it, and which user
+//! this process runs as.
 //!
-//! Only paths that exist are named, so a secret that stands in place of a file name is not shown.
+//! Only paths that exist are named, so a secret that a user entered by mistake as a file name is
+//! not shown.
 
 use std::fs::{self, Metadata};
 use std::io;

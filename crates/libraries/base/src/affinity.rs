@@ -8,11 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::process::getpid;
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
-/// Whether any thread was pinned. The sandboxes of the gateways forbid the system calls here.
+/// Whether any thread was pinned. Until then, [`unpin`] and [`unpinned`] make no system calls,
+/// because the sandboxes of the gateways forbid the affinity calls.
 static IS_USED: AtomicBool = AtomicBool::new(false);
 
 /// Pins this thread, which has `index` among `count` threads, to a processor of its own. Does
-/// nothing unless there are exactly `count` processors, because the kernel then places them better.
+/// nothing unless there are exactly `count` processors: with any other number, the kernel places
+/// the threads better than pinning does.
 pub fn pin(index: usize, count: usize) {
     let Some(all) = of_process().filter(|all| usize::try_from(all.count()) == Ok(count)) else {
         return;

@@ -4,7 +4,8 @@
 const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 /// In some locales, a spreadsheet also splits cells at semicolons and tabs.
 const QUOTED: [char; 6] = ['"', ',', ';', '\t', '\r', '\n'];
-/// A spreadsheet that splits only at semicolons ignores our quotes, and begins a cell after these.
+/// A spreadsheet that splits only at semicolons ignores our quotes, and begins a new cell after
+/// each of these characters. A formula can therefore also start in the middle of our cell.
 const CELL_BREAKS: [char; 3] = [';', '\r', '\n'];
 
 /// Returns one line with its CRLF. Text that looks like a formula gets a leading apostrophe.

@@ -1,7 +1,8 @@
 //! Replaces files atomically and durably: write a draft, sync it, rename it, and sync the folder.
 //!
-//! The functions serve the server's own state, and end the process if they cannot sync the folder.
-//! Other files use [`Draft`] directly, which returns that error.
+//! The free functions are for the files of the server's own state, and end the process if they
+//! cannot sync the folder. For other files, use [`Draft`] directly, which returns an error in that
+//! case.
 
 #[cfg_attr(unix, path = "durable/unix.rs")]
 #[cfg_attr(windows, path = "durable/windows.rs")]
@@ -36,8 +37,8 @@ impl Draft {
         )
     }
 
-    /// Begins a private draft at `path`, in place of any that a crash left. Only one writer at a
-    /// time may use that path, which must be on the file system of `target`.
+    /// Begins a private draft at `path`, replacing any draft that a crash left there. Only one
+    /// writer at a time may use `path`, which must be on the file system of `target`.
     pub fn at(path: PathBuf, target: &Path) -> io::Result<Self> {
         remove_if_present(&path)?;
         Self::open(path, target, PRIVATE_MODE)
@@ -63,7 +64,8 @@ impl Draft {
         &self.path
     }
 
-    /// Creates or replaces the target durably. After an error, it is the old or the new file.
+    /// Creates or replaces the target durably. After an error, the target is either the old or the
+    /// new file.
     pub fn replace(mut self) -> io::Result<()> {
         self.file.sync_all()?;
         self.rename()?;
@@ -143,7 +145,8 @@ pub fn replace_file_with(
 /// Removes the file `name` from `folder` durably. A missing file or folder is not an error.
 pub fn remove_file(folder: &Path, name: &str) -> io::Result<()> {
     let path = child(folder, name)?;
-    // A missing file needs the sync too: a killed process may have removed it.
+    // Sync the folder even if the file is missing: an earlier process may have removed the file and
+    // been killed before its sync.
     match change_names(folder, || remove_if_present(&path)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed,
@@ -171,7 +174,8 @@ pub fn folder_of(path: &Path) -> &Path {
 }
 
 fn change_names(folder: &Path, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    // Opened first, so that a lack of descriptors is an ordinary error.
+    // Open the folder before the change, so that a lack of file descriptors is an ordinary error
+    // and does not end the process.
     let folder = File::open(folder)?;
     change()?;
     if folder.sync_all().is_err() {

@@ -9,7 +9,8 @@ use crate::input::is_blank;
 use crate::saved::NOT_TEXT;
 
 /// The prefixes of serde errors that quote the input, each with the text that replaces the prefix
-/// and the quotation. The expected value follows [`EXPECTED`].
+/// and the quotation. The rest of the error, from [`EXPECTED`] on, describes the expected value and
+/// is kept.
 const QUOTING: [(&str, &str); 5] = [
     ("unknown field ", "unknown field"),
     ("unknown variant ", "unknown value"),
@@ -24,7 +25,7 @@ const NAMING: [&str; 2] = ["missing field ", "duplicate field "];
 /// Why a file cannot be used: its name, an optional line number, and a reason that quotes no input.
 ///
 /// Return this error from code that reads a file that may hold secrets. It cannot wrap a parser's
-/// error, because those quote the offending line.
+/// error, because parsers' errors quote the offending line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileFault {
     path: PathBuf,
@@ -146,7 +147,7 @@ pub fn without_input(message: &str) -> String {
     }
 }
 
-/// Says how to rewrite a string that stands where another type belongs.
+/// Returns a hint on how to rewrite a quoted string where another type is expected, or else "".
 fn remedy(message: &str, expected: &str) -> &'static str {
     match expected {
         _ if !message.starts_with("invalid type: string") => "",

@@ -2,10 +2,10 @@
 
 /// The content type of requests and responses.
 pub const MEDIA_TYPE: &str = "application/grpc";
-/// A flag for compression and a length precede each message.
+/// The size of the prefix before each message: a flag for compression, and the message's length.
 pub const PREFIX_BYTES: usize = 5;
 
-/// Returns the prefix of a message, or `None` if the message is too long for one.
+/// Returns the prefix of a message of `length` bytes, or `None` if the length exceeds 32 bits.
 pub fn prefix(length: usize) -> Option<[u8; PREFIX_BYTES]> {
     let [first, second, third, fourth] = u32::try_from(length).ok()?.to_be_bytes();
     Some([0, first, second, third, fourth])

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::path::Path;
 use std::sync::LazyLock;
 
-/// The limit from which every cache has its full capacity.
+/// The memory limit at or above which every cache has its full capacity.
 const FULL_CAPACITY_MIB: usize = 4096;
 /// Allocators round sizes up by about this much.
 const ALLOCATION_OVERHEAD_BYTES: usize = 8;
@@ -59,7 +59,8 @@ pub fn note_freed(bytes: usize) {
     add_to_balance(bytes.wrapping_add(ALLOCATION_OVERHEAD_BYTES).wrapping_neg());
 }
 
-/// Looks up the thread's balance only once, because every allocation pays for it.
+/// Adds `bytes` to [`BALANCE`] with a single thread-local lookup, because this runs at every
+/// allocation.
 #[inline]
 fn add_to_balance(bytes: usize) {
     BALANCE.with(|balance| balance.set(balance.get().wrapping_add(bytes)));

@@ -1,7 +1,9 @@
-//! Keeps files that are meant for another disk out of its empty mount point.
+//! Prevents files that are meant for another disk from being written into the empty mount point
+//! while that disk is not mounted.
 //!
-//! A disk is expected where `/etc/fstab` lists one, and where one was found before. Device numbers
-//! decide whether it is mounted, because `ReadWritePaths=` makes any folder look like a mount.
+//! A disk is expected at each mount point that `/etc/fstab` lists, and at the mount point where an
+//! earlier check found a disk. Device numbers decide whether the disk is mounted, because systemd's
+//! `ReadWritePaths=` makes any folder look like a mount.
 
 use std::ffi::OsString;
 use std::fs;
@@ -55,7 +57,7 @@ impl MountGuard {
         Err(io::Error::new(ErrorKind::NotFound, text))
     }
 
-    /// Checks the disk, and remembers it unless it is that of the data folder.
+    /// Checks the disk, and remembers its mount point unless the data folder is on the same disk.
     ///
     /// # Errors
     /// As [`Self::check`].
@@ -94,7 +96,7 @@ fn disks_in(fstab: &str) -> impl Iterator<Item = PathBuf> {
     })
 }
 
-/// Returns `path` without symbolic links. Its end need not exist.
+/// Returns `path` without symbolic links. Its last components need not exist.
 fn resolve(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     let resolved = path.ancestors().find_map(|existing| {

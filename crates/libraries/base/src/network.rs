@@ -72,7 +72,8 @@ impl fmt::Display for Network {
     }
 }
 
-/// `IpNet`'s own parser would refuse a bare address, and the `/008` that stored policies can have.
+/// Parses an address or a range. `IpNet`'s own parser would refuse a bare address, and a prefix
+/// length with leading zeros (`/008`), which stored policies can have.
 fn parse_range(text: &str) -> Option<IpNet> {
     match text.split_once('/') {
         Some((address, length)) => IpNet::new(address.parse().ok()?, length.parse().ok()?).ok(),

@@ -84,12 +84,13 @@ pub fn read(file: impl Read, path: &Path, bytes_max: u64) -> Result<Secret<Strin
 /// # Errors
 /// A block is malformed.
 pub fn decode(text: &str) -> Result<Vec<Block>, Error> {
-    // The parser would skip such a block, and a bundle would silently lose a certificate.
+    // The parser would skip a block whose BEGIN marker does not start its line, and a bundle would
+    // silently lose a certificate.
     let mut lines = text.split(['\n', '\r']);
     if lines.any(|line| line.rfind(BEGIN).is_some_and(|at| at > 0)) {
         return Err(Error::MisplacedBegin);
     }
-    // It would join a block that has lost its end with the next.
+    // The parser would join a block that has no END line with the next block.
     if text.matches(BEGIN).count() > text.matches("-----END ").count() {
         return Err(Error::MissingEnd);
     }

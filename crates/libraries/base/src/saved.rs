@@ -144,7 +144,7 @@ mod tests {
             assert_eq!(*read_text(&*saved, most).unwrap().expose(), long);
             let refused = read_text(&*saved, most - 1).err().map(|error| error.kind());
             assert_eq!(refused, Some(ErrorKind::FileTooLarge));
-            // So long that what follows is not even read.
+            // The file exceeds the limit by so much that its end is not even read.
             let refused = read_text(&*saved, most / 3).err().map(|error| error.kind());
             assert_eq!(refused, Some(ErrorKind::FileTooLarge));
         }

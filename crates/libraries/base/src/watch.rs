@@ -9,7 +9,7 @@ use crate::env::SystemClock;
 
 /// After this many consecutive failures, polling is tried only occasionally.
 const FAILURES_MAX: u8 = 4;
-/// Polling is then tried once in this many calls.
+/// After [`FAILURES_MAX`] failures, polling is tried once in this many calls.
 const RETRY_PERIOD: u8 = 16;
 
 /// A busy-wait that adapts to its recent results.
@@ -79,7 +79,7 @@ mod tests {
         };
         assert_eq!(tries(FAILURES_MAX, None), FAILURES_MAX);
         assert_eq!(tries(2 * RETRY_PERIOD, None), 2);
-        // Once it is worth something again, it is always tried.
+        // After one success, every call polls again.
         assert_eq!(tries(RETRY_PERIOD, Some(1)), 1);
         assert_eq!(tries(10, Some(1)), 10);
     }

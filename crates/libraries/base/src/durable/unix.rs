@@ -17,7 +17,8 @@ pub(super) fn create(path: &Path, mode: u32) -> io::Result<File> {
 /// Renames a file, unless `target` exists.
 pub(super) fn rename_new(path: &Path, target: &Path) -> io::Result<()> {
     match renameat_with(CWD, path, CWD, target, RenameFlags::NOREPLACE) {
-        // rename(2): NFS and ZFS before 2.2 lack the flag.
+        // rename(2): NFS, and ZFS before 2.2, lack `RENAME_NOREPLACE`. A hard link also fails if
+        // the target exists.
         Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
             fs::hard_link(path, target)?;
             fs::remove_file(path)
@@ -30,7 +31,8 @@ pub(super) fn rename_new(path: &Path, target: &Path) -> io::Result<()> {
 pub(super) fn sync_folder(folder: &Path, file: &File) -> io::Result<()> {
     let synced = File::open(folder).and_then(|folder| folder.sync_all());
     match synced.as_ref().map_err(io::Error::kind) {
-        // A folder can be writable but not readable, and some file systems cannot sync one.
+        // A folder can be writable but not readable, and some file systems cannot sync a folder.
+        // Sync the whole file system instead, or only the file where `syncfs` is missing.
         #[cfg(target_os = "linux")]
         Err(ErrorKind::PermissionDenied | ErrorKind::InvalidInput) => Ok(rustix::fs::syncfs(file)?),
         #[cfg(not(target_os = "linux"))]

@@ -26,8 +26,9 @@ impl Clock for SystemClock {
     }
 }
 
-/// Reads a clock through the C library. rustix looks for the vDSO itself, which crashes under
-/// Valgrind on Linux 6.4 and later, and with it any application that loads the PKCS#11 library.
+/// Reads a clock through the C library instead of rustix. rustix looks for the vDSO itself, which
+/// crashes under Valgrind on Linux 6.4 and later. That would crash any application that loads the
+/// PKCS#11 library under Valgrind.
 fn clock_gettime(clock: libc::clockid_t) -> libc::timespec {
     let mut time = libc::timespec {
         tv_sec: 0,
@@ -82,7 +83,8 @@ impl Random for SystemRandom {
 const DRAWN_BYTES: usize = 512;
 
 thread_local! {
-    // A forked child only executes another program, so no two processes use the same bytes.
+    // A fork copies this buffer, but a forked child only executes another program, so no two
+    // processes use the same bytes.
     static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::nothing()) };
 }
 

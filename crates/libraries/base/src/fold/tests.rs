@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use super::fold;
 
-/// Nothing is stored by it, but a table is worth nothing when what is alike falls together.
+/// No stored format depends on the hash, but a hash table is useless if similar inputs collide.
 #[test]
 fn what_is_alike_is_told_apart() {
     let texts: BTreeSet<Vec<u8>> = (0..4096_u32)

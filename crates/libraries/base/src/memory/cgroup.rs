@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 /// The most cgroups that are searched for a process.
 const SEARCHED_MAX: usize = 10_000;
-/// Above `memory.high`, the kernel slows a process down until it is of no use.
+/// The files that hold a limit. `memory.high` counts as a limit because above it the kernel slows a
+/// process down until it is of no use.
 const LIMIT_FILES: [&str; 3] = ["memory.max", "memory.high", "memory.limit_in_bytes"];
 
 /// Returns the lowest limit on `process`. `membership` is its `/proc/PID/cgroup`, or empty.
@@ -15,7 +16,8 @@ pub(super) fn limit(mount: &Path, membership: &str, process: u32) -> Option<usiz
         true => (legacy.as_path(), "memory"),
         false => (mount, ""),
     };
-    // A unit can hide /proc, and a container can mount only its own part of the hierarchy.
+    // Search for the cgroup if `membership` does not lead to it: a systemd unit can hide /proc, and
+    // a container may mount only its own part of the hierarchy.
     let own = listed_path(membership, controller)
         .map(|path| root.join(path))
         .filter(|group| contains(group, process))
@@ -59,7 +61,8 @@ fn search(root: &Path, process: u32) -> Option<PathBuf> {
     None
 }
 
-/// Version 1 also reports the limits of ancestors that a container cannot see.
+/// Returns the limit that `group` inherits under cgroup version 1, which includes the limits of
+/// ancestors that a container cannot see.
 fn inherited_limit(group: &Path) -> Option<usize> {
     let statistics = fs::read_to_string(group.join("memory.stat")).ok()?;
     statistics.lines().find_map(|line| {

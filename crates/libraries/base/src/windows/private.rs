@@ -1,5 +1,6 @@
-//! Files and folders that only this user can use. They have their ACL from their creation, because
-//! a handle that another user opened earlier would keep its access.
+//! Files and folders that only this user can use. The ACL is set when they are created: if it were
+//! set afterwards, another user could open a handle in between, and that handle would keep its
+//! access.
 
 use std::ffi::{CStr, CString};
 use std::fs::File;
@@ -122,7 +123,7 @@ pub fn is_private(file: &File) -> io::Result<bool> {
 /// `acl` must point to a valid ACL.
 unsafe fn admitted_sids(acl: *const ACL) -> io::Result<Option<Vec<PSID>>> {
     let mut sids = Vec::new();
-    // SAFETY: the caller guarantees it.
+    // SAFETY: the caller guarantees that `acl` points to a valid ACL.
     for index in 0..unsafe { (*acl).AceCount } {
         let mut entry = ptr::null_mut();
         // SAFETY: the ACL is valid, and `entry` is writable.
@@ -139,8 +140,8 @@ unsafe fn admitted_sids(acl: *const ACL) -> io::Result<Option<Vec<PSID>>> {
     Ok(Some(sids))
 }
 
-/// Returns a security descriptor that admits only this user, and inherits nothing. `flags` are
-/// those of its entry, in SDDL.
+/// Returns a security descriptor that admits only this user, and inherits nothing. `flags` are the
+/// inheritance flags of its only ACL entry, in SDDL.
 fn descriptor(flags: &str) -> io::Result<Allocation> {
     let user = user_sid()?;
     let text = CString::new(format!("O:{user}D:P(A;{flags};FA;;;{user})"))?;
