@@ -65,9 +65,9 @@ pub use gateway::Gateway;
 pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
 pub(crate) const HEADERS_MAX: usize = 64;
 pub(crate) const HEADER_BYTES_MAX: usize = 32 << 10;
-/// hyper's own header limits. They exceed ours, so that a request between the two gets an error
-/// message, while a larger one gets only a status code. hyper parses this many headers without
-/// allocating.
+/// hyper's own header limits, which exceed ours. A request that exceeds only our limits gets an
+/// error message, while a request that exceeds hyper's gets only a status code. hyper parses this
+/// many headers without allocating.
 const HEADERS_READ_MAX: usize = 100;
 const HEADER_BYTES_READ_MAX: usize = 2 * HEADER_BYTES_MAX;
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 32;
@@ -75,8 +75,9 @@ pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 32;
 pub(crate) const RECEIVE_TIME_MAX: Duration = Duration::from_secs(30);
 /// How long a TLS handshake may take.
 pub(crate) const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
-/// A connection is closed after it has been idle for this long, or at most twice as long. The
-/// buffers of TLS, HTTP/1.1 and HTTP/2 retain data, including plaintexts, until they are freed.
+/// A connection is closed after it has been idle for this long, or at most twice as long. The time
+/// is short because the buffers of TLS, HTTP/1.1 and HTTP/2 retain data, including plaintexts,
+/// until they are freed.
 pub(crate) const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long running requests may take to finish at shutdown.
 const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(10);
@@ -92,7 +93,8 @@ struct Shared {
     /// The console, if this is its listener.
     console: Option<Console>,
     sign_in: Option<Arc<SignIn>>,
-    /// Whether it also unlocks disks, as in a development server without a listener for that.
+    /// Whether this listener also unlocks disks, as in a development server that has no separate
+    /// listener for disks.
     unlocks_disks: bool,
     vault_logins: VaultLogins,
 }
@@ -108,7 +110,8 @@ enum Api {
 
 /// The listeners of certificate authorities. Each has its own connection limit.
 pub struct PkiListeners {
-    /// Serves CRLs. It never uses TLS, since a client would need a CRL to validate that.
+    /// Serves CRLs. It never uses TLS, since a client would need a CRL to validate the TLS
+    /// certificate.
     pub crl: Option<TcpListener>,
     /// Serves ACME, with the TLS of the public listener.
     pub acme: Option<TcpListener>,
@@ -120,7 +123,7 @@ pub struct Listeners {
     pub public: TcpListener,
     /// Clients of Vault's API. They share TLS and the connection limit with `public`.
     pub vault: Option<TcpListener>,
-    /// The settings for their logins.
+    /// The settings for the logins of Vault clients.
     pub vault_logins: VaultLogins,
     /// Clients of certificate authorities.
     pub pki: PkiListeners,
@@ -134,9 +137,11 @@ pub struct Listeners {
     pub xks_proxy: Option<xks::XksListener>,
     /// TLS for the public endpoint. Without it, connections are unencrypted.
     pub tls: Option<TlsAcceptor>,
-    /// The Unix sockets of services, one for each.
+    /// The [service sockets](service_sockets): one Unix socket for each local service that calls
+    /// this server, such as the S3 gateway.
     pub services: Vec<ServiceSocket>,
-    /// The maximum number of concurrent public connections. Those of services do not count.
+    /// The maximum number of concurrent public connections. Connections to service sockets do not
+    /// count.
     pub connections_max: usize,
     /// The origins whose pages may call the APIs.
     pub origins: AllowedOrigins,
@@ -260,8 +265,8 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
             () = &mut stop => break,
         };
         match accepted {
-            // A connection without a slot is closed without a response, which would need a TLS
-            // handshake.
+            // If the connection limit leaves no slot for the connection, it is closed without a
+            // response, because a response would need a TLS handshake.
             Ok((stream, from)) => {
                 let places = match shared.api {
                     Api::Crl => &crl_places,
@@ -317,7 +322,8 @@ async fn serve_socket(
                 if socket.is_for_s3() {
                     shared.server.gateway_health.record_connection();
                 }
-                // With a single address, no connection is evicted.
+                // All connections of this socket count under one address, so none is evicted to
+                // make room for another address.
                 let Some(place) = places.take(Ipv4Addr::LOCALHOST.into()) else {
                     continue;
                 };
@@ -490,7 +496,8 @@ async fn serve_connection<S>(
         _ = connection.as_mut() => return,
         () = slot.evicted() => {
             connection.as_mut().graceful_shutdown();
-            // A running request can take longer than the time below.
+            // Wait for running requests without a timeout, because they can take longer than the
+            // final timeout below allows.
             tokio::select! {
                 _ = connection.as_mut() => return,
                 () = requests.cease() => {}

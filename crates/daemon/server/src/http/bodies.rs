@@ -17,19 +17,23 @@ use tokio::time::Instant;
 use super::BODY_BYTES_MAX;
 use super::faults::Fault;
 
-/// The memory limit for all arriving bodies, and separately for the bodies of running calls. The
-/// process's memory limit reduces this size and the next two.
+/// The memory limit for all arriving bodies, and separately for the bodies of running calls. A low
+/// memory limit of the process scales down this size, [`LONG_BODY_ROOM_BYTES`] and
+/// [`LONG_BODY_BYTES`].
 pub(crate) const BODY_ROOM_BYTES: usize = 256 << 20;
-/// The part of that memory for the bytes of a body beyond [`LONG_BODY_BYTES`]. Shorter bodies never
-/// wait for it.
+/// The part of [`BODY_ROOM_BYTES`] for the bytes of a body beyond [`LONG_BODY_BYTES`]. Shorter
+/// bodies never wait for this part.
 pub(crate) const LONG_BODY_ROOM_BYTES: usize = 64 << 20;
 const LONG_BODY_BYTES: usize = 64 << 10;
-/// The lower bound of that threshold, so that an Encrypt of 4 KiB never counts as long.
+/// The least that [`LONG_BODY_BYTES`] is scaled down to, so that an Encrypt of 4 KiB never counts
+/// as long.
 const LONG_BODY_BYTES_MIN: usize = 8 << 10;
-/// The CRL and ACME listeners each have this fraction of the room, as they have of the connections.
+/// The CRL and ACME listeners each get the API's memory for bodies divided by this number. Their
+/// connection limits are smaller in the same proportion.
 const PKI_DIVISOR: usize = 4;
 const ROOM_UNIT_BYTES: usize = 1 << 10;
-/// This fraction of the memory for the bodies of calls is for accounts that hold little of it.
+/// The memory for the bodies of calls, divided by this number, is reserved for accounts that use
+/// little of that memory.
 const RESERVE_DIVISOR: usize = 4;
 /// The minimum number of bytes that a long body must deliver each second while others wait for
 /// memory.
@@ -42,12 +46,13 @@ pub(super) struct Bodies {
     begun: Arc<Semaphore>,
     /// The budget for the remainder of long bodies.
     long: Arc<Semaphore>,
-    /// One body at a time may exceed the budget. Otherwise partly received bodies could deadlock.
+    /// A permit that lets one body at a time exceed the budget. Without it, partly received bodies
+    /// could fill the budget and wait for each other forever.
     last: Arc<Semaphore>,
     waiting: AtomicUsize,
     /// The length beyond which a body is long.
     long_from: usize,
-    /// The budget for the bodies of calls, whose senders are known.
+    /// The budget for the bodies of running calls, whose accounts are known.
     of_calls: Arc<BodyBudget>,
 }
 
@@ -68,8 +73,8 @@ impl Bodies {
         Self::scaled(PKI_DIVISOR)
     }
 
-    /// Scales the budget to the memory limit. The threshold for long bodies shrinks with it, so
-    /// that the same number of stalled bodies is needed to fill it.
+    /// Scales the budget to the memory limit. The threshold for long bodies shrinks in proportion,
+    /// so that filling the budget takes the same number of stalled bodies at any limit.
     fn scaled(divisor: usize) -> Self {
         let [all, long] =
             [BODY_ROOM_BYTES, LONG_BODY_ROOM_BYTES].map(|bytes| memory::scale(bytes) / divisor);

@@ -1,7 +1,7 @@
-//! The console's listener: its static files, and the signed API for those pages alone.
+//! The console's listener: its static files, and the signed API for the console's own pages alone.
 //!
-//! Any document of this origin could use the signed-in session. The listener therefore never
-//! serves an object, and a browser cannot render its API responses.
+//! Any document of this origin could use the signed-in session. The listener therefore never serves
+//! an S3 object, and a browser cannot render its API responses.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -29,7 +29,8 @@ const POLICY_OF_FILES: &str = "default-src 'none'; script-src 'self'; style-src 
     connect-src 'self'; worker-src 'self'; img-src 'self' data:; base-uri 'none'; \
     form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
     trusted-types worker";
-/// If a browser navigates to such a response, it gets an opaque origin and runs no script.
+/// The Content Security Policy of every response that is not a static file. If a browser navigates
+/// to such a response, it gets an opaque origin and runs no script.
 const POLICY_OF_OTHERS: &str = "default-src 'none'; frame-ancestors 'none'; sandbox";
 const SECURITY_HEADERS: [(&str, &str); 4] = [
     ("cross-origin-opener-policy", "same-origin"),
@@ -92,8 +93,8 @@ impl Console {
         Self::with(files, key)
     }
 
-    /// Offers single sign-on and, if they must relay its requests, lets the pages connect to the
-    /// provider's `origin`.
+    /// Offers single sign-on. Pass the identity provider's `origin` if the pages must relay
+    /// requests to the provider; they are then allowed to connect to it.
     ///
     /// # Errors
     /// If `origin` cannot be part of a header.
@@ -145,7 +146,8 @@ impl Console {
         if self.has_credentials && !authority.as_ref().is_some_and(is_rebinding_proof) {
             return reject(StatusCode::MISDIRECTED_REQUEST, UNKNOWN_HOST);
         }
-        // A navigation cannot carry such a header, unlike the signature of a presigned URL.
+        // An S3 request counts only with an Authorization header, which a browser's navigation
+        // cannot carry. A navigation can carry the signature of a presigned URL.
         let is_s3 = headers.contains_key(AUTHORIZATION) && signing_name(uri, headers) == Some(S3);
         if !is_s3 && (method == Method::GET || method == Method::HEAD) {
             return self.file(uri.path());
@@ -211,7 +213,8 @@ fn reject(status: StatusCode, text: &'static str) -> Route {
     Route::Static(response)
 }
 
-/// Returns the host and port that the client addressed. HTTP/2 has them in the target.
+/// Returns the host and port that the client addressed. In HTTP/2 they are in the URI instead of
+/// the Host header.
 fn authority<B>(request: &Request<B>) -> Option<Authority> {
     let in_header = || request.headers().get(HOST)?.to_str().ok()?.parse().ok();
     request.uri().authority().cloned().or_else(in_header)
@@ -228,7 +231,7 @@ fn is_rebinding_proof(authority: &Authority) -> bool {
 /// Returns whether a browser sent `request` for a page of another origin.
 fn is_cross_origin<B>(request: &Request<B>, own: Option<&Authority>) -> bool {
     let headers = request.headers();
-    // It takes precedence because Origin can be `null` for the console's own pages.
+    // Sec-Fetch-Site takes precedence, because Origin can be `null` for the console's own pages.
     if let Some(site) = headers.get("sec-fetch-site") {
         return site != "same-origin";
     }

@@ -27,11 +27,11 @@ use super::places::Places;
 use crate::listening::ACCEPT_PAUSE;
 use crate::server::Server;
 
-/// The connections of the listener.
+/// The maximum number of connections to the listener.
 pub(super) const CONNECTIONS_MAX: usize = 1024;
-/// The connections of one address.
+/// The maximum number of connections from one address.
 const ADDRESS_CONNECTIONS_MAX: usize = 32;
-/// The time from accepting a connection to the end of its response.
+/// The maximum time from accepting a connection to the end of its response.
 const CONNECTION_TIME_MAX: Duration = Duration::from_secs(10);
 /// The longest request head, which is the least that hyper accepts as a limit.
 const HEAD_BYTES_MAX: usize = 8 << 10;
@@ -153,7 +153,7 @@ async fn answer(
     let core = core.ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
     let source = Source {
         address,
-        // Anonymous clients write no text to the audit log.
+        // Left empty, so that anonymous clients cannot write text to the audit log.
         user_agent: String::new(),
         is_secure: false,
         tls: None,

@@ -99,7 +99,7 @@ pub(super) fn refusal(server: &Server, fault: Fault) -> Response<Full<Bytes>> {
         is_lost: false,
     });
     if let Fault::Chunked = fault {
-        // A proxy may disagree about where the next request starts.
+        // Close the connection, because a proxy may disagree about where the next request starts.
         let headers = response.headers_mut();
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
     }
@@ -127,9 +127,9 @@ pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     response
 }
 
-/// Closes the connection after a server error from a node or superseded server that is not serving,
-/// and after any reply from a server that may be superseded. A client that kept the connection
-/// would stay with this server, even through a load balancer.
+/// Closes the connection after a server error from a cluster node or a superseded server, if it is
+/// not serving. Also closes it after any reply from a server that may be superseded. A client that
+/// kept the connection would stay with this server, even through a load balancer.
 pub(super) fn close_if_unavailable<B>(server: &Server, mut response: Response<B>) -> Response<B> {
     let has_refused = response.status().is_server_error()
         && (server.is_node() || server.has_restriction(Restriction::Superseded))

@@ -28,7 +28,8 @@ pub fn for_clients(address: SocketAddr, certificate: Option<&Certificate>) -> Cl
     let (chain, [file, _]) = (certificate.shown(), certificate.files());
     let name = chain.first().and_then(|own| name_in(own, address.ip()));
     let place = name.map_or(place, |name| format!("{name}:{port}"));
-    // Only the CA's file announces a new CA before the chain uses it.
+    // Prefer the CA's own file to the chain's file, because only the CA's file can announce a new
+    // CA to clients before the chain uses it.
     let ca = match Review::leads_to_ca(file, &chain) {
         true => Some(absolute(&file.with_file_name(CA_FILE))),
         false => chain.last().is_some_and(is_root).then(|| absolute(file)),

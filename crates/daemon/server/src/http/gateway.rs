@@ -98,7 +98,7 @@ fn is_unsigned_for_s3(method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
     !is_of_others
 }
 
-/// Only S3's PostObject takes `multipart/form-data`.
+/// Returns whether the body is `multipart/form-data`, which only S3's PostObject takes.
 fn is_form_upload(headers: &HeaderMap) -> bool {
     let content_type = headers.get(CONTENT_TYPE);
     let media_type = content_type.and_then(|value| value.to_str().ok()?.split(';').next());
@@ -157,7 +157,8 @@ async fn passed(
     prepare(&mut parts, peer)?;
     let sent = sender.send_request(Request::from_parts(parts, piped(body, flowing)));
     let is_late = async {
-        // The sender is dropped once the whole request body has been passed on.
+        // `flowing` is dropped, which completes `ended`, once the whole request body has been
+        // passed on.
         let _ = ended.await;
         tokio::time::sleep(ANSWER_TIME_MAX).await;
     };
@@ -173,14 +174,14 @@ async fn passed(
     Ok(Response::from_parts(parts, piped(body, held)))
 }
 
-/// Prepares a request head for the gateway. It removes the hop-by-hop headers, and overwrites those
-/// that describe the client. Other headers are unchanged.
+/// Prepares a request head for the gateway. It removes the hop-by-hop headers, and overwrites the
+/// headers that describe the client. Other headers are unchanged.
 fn prepare(parts: &mut http::request::Parts, peer: &Peer) -> io::Result<()> {
     let headers = &mut parts.headers;
     for name in HOP_BY_HOP {
         headers.remove(*name);
     }
-    // HTTP/2 has the host in its target.
+    // HTTP/2 has the host in its URI, but the gateway gets HTTP/1.1, which needs a Host header.
     if let (None, Some(authority)) = (headers.get(HOST), parts.uri.authority()) {
         let host = HeaderValue::from_str(authority.as_str()).map_err(io::Error::other)?;
         headers.insert(HOST, host);

@@ -1,5 +1,5 @@
 //! Encodes the metric families of `/metrics` as OpenMetrics text. Labels come only from the catalog
-//! of operations and from enums, so no client input can create one.
+//! of operations and from enums, so no client input can create a label.
 
 use std::fmt;
 use std::sync::Arc;
@@ -263,8 +263,8 @@ fn encode_results(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result
     Ok(())
 }
 
-/// Omits the histograms of operations that were never called. That is about three in four, and each
-/// would take twenty lines.
+/// Encodes the request durations, but omits the histograms of operations that were never called.
+/// About three in four operations are never called, and each histogram would take twenty lines.
 fn encode_request_durations(metrics: &Metrics, families: &mut Families<'_>) -> fmt::Result {
     let mut durations = families.durations(
         "request_duration",

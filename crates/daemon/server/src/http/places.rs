@@ -1,5 +1,6 @@
-//! Connection slots. Their number is bounded by each listener's limit, and by the file descriptors
-//! that the process does not need for itself. [`Connections`] shares them between addresses.
+//! Connection slots, each of which admits one open connection. Their number is bounded by each
+//! listener's limit, and by the file descriptors that the process does not need for itself.
+//! [`Connections`] shares them between addresses.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,10 +14,10 @@ use tokio::time::Instant;
 
 /// The default limit on public connections.
 pub const CONNECTIONS_MAX: usize = 4096;
-/// The connections of each service to its own socket. The S3 gateway needs one for each request that
-/// waits for KMS.
+/// The maximum number of connections to each service socket. The S3 gateway needs a connection for
+/// each request that waits for KMS.
 pub(crate) const SERVICE_CONNECTIONS_MAX: usize = 1024;
-/// The connections of the CRL listener, and those of the ACME listener.
+/// The connection limit of the CRL listener, and separately of the ACME listener.
 pub(super) const PKI_CONNECTIONS_MAX: usize = 1024;
 /// The descriptors that the server reserves for itself: for the store, the audit log, the key
 /// process, operators, backups and deliveries.
@@ -41,7 +42,8 @@ impl Places {
         }
     }
 
-    /// Admits a connection from `address`, and counts any that is refused or evicted.
+    /// Admits a connection from `address`. The metrics count it if it is refused, or if it evicts
+    /// another connection.
     pub(super) fn take(&self, address: IpAddr) -> Option<Slot> {
         let slot = self.connections.admit(address);
         if slot.as_ref().is_none_or(Slot::has_evicted) {

@@ -24,7 +24,7 @@ const NOT_A_SOCKET: &str = "the path exists and is not a socket";
 pub enum Reach {
     /// Only the user of this process.
     Owner,
-    /// That user, and the group of the socket's folder.
+    /// The user of this process, and the group of the socket's folder.
     Group,
 }
 
@@ -107,7 +107,8 @@ pub fn listen(path: &Path, reach: Reach) -> Result<UnixListener> {
     let folder = path.parent().unwrap_or(&path);
     check_folder(folder, reach)?;
     clear(&path)?;
-    // The folder's permissions already exclude others before the socket's mode is set.
+    // The socket has its default mode until it is set below. The folder's permissions exclude
+    // others meanwhile.
     let listener = UnixListener::bind(&path)?;
     let mode = match reach {
         Reach::Owner => 0o600,
@@ -127,7 +128,8 @@ pub fn listen(path: &Path, reach: Reach) -> Result<UnixListener> {
 /// Fails if the folder's metadata cannot be read, for example because it does not exist.
 pub fn keeps_others_out(folder: &Path, reach: Reach) -> Result<bool> {
     let found = fs::metadata(folder)?;
-    // A group with write permission could replace the socket with its own.
+    // The permission bits that the folder must not have. They include the group's write permission,
+    // with which the group could replace the socket with its own.
     let others = match reach {
         Reach::Owner => 0o077,
         Reach::Group => 0o027,
@@ -147,7 +149,8 @@ fn give_to_group(path: &Path, group: u32) -> Result<()> {
 
 fn bind(principal: &str, path: &Path) -> Result<ServiceSocket> {
     let principal = parse_principal(principal)?;
-    // A volume that two containers share belongs to root, so the socket needs a folder within it.
+    // Create the socket's folder if it is missing. A volume that two containers share belongs to
+    // root, so the socket needs a folder of the server's user within it.
     make_folder(folder_of(path))?;
     Ok(ServiceSocket {
         principal,

@@ -12,7 +12,8 @@ use crate::protocol;
 use crate::protocol::sign_in::SignIn;
 use crate::server::Server;
 
-/// Returns whether `request` is for single sign-on. A signed request is for an S3 object.
+/// Returns whether `request` is for single sign-on. A signed request with the same path is for an
+/// S3 object instead.
 pub(super) fn is_requested<B>(request: &Request<B>) -> bool {
     request.uri().path() == PATH
         && (request.method() == Method::GET || request.method() == Method::POST)

@@ -53,7 +53,8 @@ pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Resp
 
 /// Discards a request body. Most clients finish an upload before they read the response.
 pub(super) async fn discard(request: Request<Incoming>) {
-    // Reading would send 100 Continue and invite the upload.
+    // The client is waiting for 100 Continue, which reading would send. That would invite the
+    // upload.
     if request.headers().contains_key(EXPECT) {
         return;
     }

@@ -1,5 +1,6 @@
-//! The listener of the XKS proxy: HTTP/1.1 over TLS. It may face the internet, so a connection has a
-//! short deadline and can be evicted until it has sent a request with a valid signature.
+//! The listener of the XKS proxy: HTTP/1.1 over TLS. It may face the internet, so until a
+//! connection has sent a request with a valid signature, it has a short deadline and can be
+//! evicted.
 
 mod client_certificates;
 mod unauthenticated;
@@ -41,12 +42,14 @@ use unauthenticated::{Admission, Unauthenticated};
 
 /// The maximum number of connections. They do not count towards the limit of the API.
 pub(super) const CONNECTIONS_MAX: usize = 2048;
-/// The time from accepting a connection to its first authenticated request.
+/// The maximum time from accepting a connection to its first authenticated request.
 const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// A connection is closed after this time without an authenticated request, or at most twice as
-/// long. It is longer than the API's, because a handshake takes much of the 250 ms that KMS waits.
+/// long. It is longer than the API's idle time, because a new handshake takes much of the 250 ms
+/// that AWS KMS waits for a response.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time for a request body, and for the last request of a connection that is being closed.
+/// The time limit for a request body, and for the last request of a connection that is being
+/// closed.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const HEAD_BYTES_MAX: usize = 16 << 10;
 /// The path of the health check for load balancers.
@@ -162,7 +165,8 @@ impl Connection {
         let _ = timeout(REQUEST_TIMEOUT, serving).await;
     }
 
-    /// The TCP health check of a load balancer closes without a handshake, which is not logged.
+    /// Logs a handshake that failed with a TLS error. The TCP health check of a load balancer
+    /// closes without a handshake, and is not logged.
     fn log_failed_handshake(&self, error: &std::io::Error) {
         if error.kind() == std::io::ErrorKind::InvalidData && self.shared.failed_handshakes.allows()
         {
@@ -229,8 +233,9 @@ async fn receive(body: Incoming) -> Result<Bytes, ErrorResponse> {
     }
 }
 
-/// Reports readiness only. A locked crypto user is the same on every node, and KMS should get that
-/// error rather than none from the load balancer.
+/// Reports whether the server is ready, and ignores the state of the key stores. If a key store's
+/// crypto user is locked, it is locked on every node. The load balancer would then drop all nodes,
+/// and AWS KMS would get no response instead of the error that names the cause.
 async fn ping(server: &Server) -> Response<Full<Bytes>> {
     let mut response = Response::default();
     if !server.obstacles().await.is_empty() {

@@ -16,7 +16,7 @@ use super::{Bodies, Fault, Held};
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 
-/// A body that comes as the test sends it.
+/// A body whose frames arrive when the test sends them.
 struct Arriving(UnboundedReceiver<Bytes>);
 
 impl Body for Arriving {
@@ -32,7 +32,7 @@ impl Body for Arriving {
     }
 }
 
-/// A body of which so many bytes have come.
+/// Returns a body of which `bytes` bytes have arrived, and the sender for more.
 fn sent(bytes: usize) -> (UnboundedSender<Bytes>, Arriving) {
     let (sender, receiver) = unbounded_channel();
     send(&sender, bytes);
@@ -45,7 +45,7 @@ fn send(sender: &UnboundedSender<Bytes>, bytes: usize) {
 
 type Received = Result<(Bytes, Held), Fault>;
 
-/// What has become of a body by now.
+/// Polls `receiving` once, and returns its result if it is ready.
 fn now(receiving: Pin<&mut impl Future<Output = Received>>) -> Option<Received> {
     match receiving.poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(received) => Some(received),
@@ -92,7 +92,8 @@ async fn those_that_came_half_do_not_wait_for_each_other() {
 /// Receives a body, and starts a call of `party` that then waits for ever.
 fn call(bodies: &Bodies, party: Party, bytes: usize) -> Result<impl Sized + use<>, Throttled> {
     let (_, arriving) = sent(bytes);
-    // Otherwise, the runtime makes the test yield after some bodies.
+    // Without `unconstrained`, tokio's cooperative scheduling would return `Pending` after some
+    // bodies.
     let received = now(pin!(unconstrained(bodies.receive(arriving)))).expect("there is room");
     let memory = bodies.memory(received.unwrap().1, bytes);
     let mut call = Box::pin(body::holding(memory, async move {

@@ -7,8 +7,9 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::UnixStream;
 
-/// Discards writes once the gateway has closed the connection. hyper would report the write error
-/// and drop the response that is waiting to be read. Without a response, the read fails instead.
+/// Discards writes once the gateway has closed the connection. Otherwise hyper would report the
+/// write error and drop the response that is waiting to be read. If the gateway sent no response,
+/// the read fails instead.
 pub(super) struct GatewayStream(pub(super) UnixStream);
 
 fn discard_if_closed(written: io::Result<usize>, length: usize) -> io::Result<usize> {

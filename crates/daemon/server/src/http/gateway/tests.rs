@@ -75,7 +75,7 @@ fn requests_to_s3_are_told_apart() {
 /// The target of a request, and its headers.
 type Seen = (String, Vec<(String, String)>);
 
-/// A gateway that keeps the heads of requests, and answers what it was sent.
+/// A gateway that records the head of each request, and echoes its body.
 #[derive(Default)]
 struct Echo {
     seen: Arc<Mutex<Vec<Seen>>>,
@@ -108,7 +108,7 @@ impl Gateway for Echo {
     }
 }
 
-/// Sends a request through the server's side of a connection: the status, and the body.
+/// Sends `request` through [`pass`] to `gateway`, and returns the status and body of the response.
 async fn through<B>(gateway: Echo, request: Request<B>) -> (StatusCode, Bytes)
 where
     B: hyper::body::Body<Data = Bytes, Error = std::convert::Infallible> + Send + 'static,

@@ -8,7 +8,7 @@ use strongroom_health::{Condition, Finding};
 
 use super::Families;
 
-/// Encodes the number of occurrences of every condition, including those that do not hold.
+/// Encodes the number of occurrences of every condition, including the conditions with none.
 pub(super) fn encode(findings: &[Finding], families: &mut Families<'_>) -> fmt::Result {
     let help = "Occurrences of each health condition.";
     let mut gauge =

@@ -16,7 +16,7 @@ pub(super) struct Processes {
     key_process: Failures,
     hsms: Vec<(String, HsmEntry)>,
     hsm_failures: u64,
-    /// Absent on a single machine.
+    /// The number of HSM clusters whose daily backup is skipped, or `None` on a single server.
     skipped_backups: Option<usize>,
     gateway: (GatewayState, Failures),
 }

@@ -185,7 +185,8 @@ fn reserve_number(reserve: ReserveState) -> u32 {
 impl Open {
     fn of(core: &Arc<Core>) -> Self {
         let timers = &core.records.timers;
-        // An unreadable record keeps its entry in the index, and the timers report it.
+        // The error can be ignored: an unreadable record keeps its entry in the index, and the job
+        // that runs the timers reports the failure.
         let _ = timers.refresh(&core.records);
         let (now, clocks) = (core.later_time(), core.differing_clocks());
         Self {

@@ -28,7 +28,7 @@ fn whoever_finds_no_place_is_refused_and_counted() {
     let mut taken = vec![few.take(address).unwrap(), few.take(address).unwrap()];
     assert!(few.take(address).is_none());
     taken.push(others.take(address).unwrap());
-    // The listener has one left, the process has none.
+    // `others` has one slot left, but the process has no file descriptor for it.
     assert!(others.take(address).is_none());
     assert_eq!(metrics.refused_connections(), 2);
     taken.clear();

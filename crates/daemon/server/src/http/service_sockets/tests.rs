@@ -22,7 +22,7 @@ async fn a_socket_is_its_users_own() {
     let (accepted, connected) = tokio::join!(socket.accept(), connecting);
     accepted.unwrap();
     connected.unwrap();
-    // What an earlier server left behind is no obstacle; a server that still runs is.
+    // Binding fails while a server still listens on the socket, but replaces a stale socket.
     let refused = ServiceSocket::bind("s3.amazonaws.com", &path).unwrap_err();
     assert!(
         refused

@@ -1,6 +1,6 @@
 use super::cipher_suite;
 
-/// The names of TLS 1.2 are OpenSSL's (ciphers(1), "TLS v1.2 cipher suites").
+/// The names of TLS 1.2 cipher suites are OpenSSL's (ciphers(1), "TLS v1.2 cipher suites").
 #[test]
 fn cipher_suites_have_the_names_that_aws_gives_them() {
     let check = |name: &str, wanted: &str| assert_eq!(cipher_suite(name), wanted);

@@ -1,5 +1,6 @@
 //! The connections that have not yet sent an authenticated request. When there are too many, the
-//! address with the most loses its oldest, so slow clients cannot keep KMS from connecting.
+//! address with the most connections loses its oldest connection, so slow clients cannot keep AWS
+//! KMS from connecting.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,7 +18,8 @@ const CONNECTIONS_MAX: usize = 512;
 /// The unauthenticated connections of a listener.
 #[derive(Default)]
 pub(super) struct Unauthenticated {
-    /// The address and eviction signal of each, by number of arrival.
+    /// The address and eviction signal of each connection, keyed by a number that increases with
+    /// each arrival.
     connections: Mutex<BTreeMap<u64, (IpAddr, Arc<Notify>)>>,
     next_number: AtomicU64,
 }
@@ -54,7 +56,8 @@ impl Unauthenticated {
 }
 
 impl Admission {
-    /// Counts a request with a valid signature. The first protects the connection from eviction.
+    /// Counts a request with a valid signature. The first such request protects the connection from
+    /// eviction.
     pub(super) fn note_authenticated_request(&self) {
         if self.authenticated_requests.fetch_add(1, Ordering::Relaxed) == 0 {
             locked(&self.list.connections).remove(&self.number);
@@ -91,7 +94,8 @@ impl Drop for Admission {
     }
 }
 
-/// Returns the oldest connection of the address with the most. `connections` are oldest first.
+/// Returns the oldest connection of the address with the most connections. `connections` must be
+/// sorted oldest first.
 fn choose_victim(connections: impl Iterator<Item = (u64, IpAddr)>) -> Option<u64> {
     let mut by_address = BTreeMap::new();
     for (number, address) in connections {
