@@ -57,13 +57,14 @@ use callers::Sent;
 pub(crate) use callers::authenticate;
 
 const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
-// A look-up by `HeaderName` does not parse the name again, as one by string does.
+// These are `HeaderName`s because a look-up by string would parse the name each time.
 static TARGET_HEADER: HeaderName = HeaderName::from_static("x-amz-target");
 static PROTOCOL_HEADER: HeaderName = HeaderName::from_static(cbor::PROTOCOL_HEADER);
 /// The header of a denied call that carries the encoded message for STS's
 /// DecodeAuthorizationMessage.
 const DENIAL_HEADER: &str = "x-strongroom-encoded-authorization-message";
-/// An unsupported operation that clients never sign. Asking them for a signature would mislead.
+/// An unsupported operation that clients never sign. It is rejected as unknown before
+/// authentication, because an error that asks for a signature would mislead.
 const UNSIGNED_ACTION: &str = "AssumeRoleWithSAML";
 
 /// A received request.
@@ -117,8 +118,8 @@ pub struct Reply {
 }
 
 impl Reply {
-    /// Adds the header which says that the request has ended access without a copy in the backup
-    /// journal, if `is_uncopied` is set.
+    /// If `is_uncopied` is set, adds the header which says that the request has revoked access, and
+    /// that the backup journal has no copy of the revocation.
     fn noting_uncopied(mut self, is_uncopied: bool) -> Self {
         if is_uncopied {
             self.headers.push((UNCOPIED_HEADER, "true".to_owned()));
@@ -195,7 +196,8 @@ impl Parsed<'_> {
         services::find(service, name)
     }
 
-    /// Returns its operation, if that is served with the method and target of `request`.
+    /// Returns the operation's catalog row, if the protocol allows the method and path of
+    /// `request`.
     fn served_row(&self, request: &Request) -> Option<&'static Row> {
         self.row()
             .filter(|_| self.allows_route(&request.method, request.uri.path()))
@@ -397,8 +399,11 @@ async fn answer_with(
     (ReplyForm { protocol, service }, answer)
 }
 
-/// Answers a request whose parsed form takes `bytes`. Verifying a signature can wait for the key
-/// process, until one correct signature has cached its key. Only the body is kept during that wait.
+/// Answers a request whose parsed form takes `bytes` of memory.
+///
+/// Verifying a signature may have to wait for the key process, because a signing key is cached only
+/// after one correct signature. To save memory during that wait, the parsed form is dropped, and
+/// the body is parsed again afterwards.
 async fn answer_large(
     core: &Core,
     request: &Request,
@@ -484,7 +489,7 @@ pub(crate) enum Unanswered {
     Failed(Failure),
     /// The call was refused. It has already been counted.
     CallRefused(Refusal),
-    /// As `CallRefused`, for a denial, with the encoded authorization message.
+    /// As `CallRefused`, for a call that was denied access, with the encoded authorization message.
     CallDenied(Refusal, String),
     /// The call ran and was counted, but an injected fault drops its reply.
     Lost,
@@ -504,7 +509,8 @@ impl Unanswered {
             Self::Refused(refusal) => match refusal.exception {
                 Exception::Kms(KmsException::UnknownOperation) => Rejection::UnknownOperation,
                 Exception::Kms(KmsException::Serialization) => Rejection::Unreadable,
-                // Before a call, only a service's own authentication raises these.
+                // Before a request becomes a call, a service's own exceptions come only from that
+                // service's own authentication.
                 Exception::Service(_) => Rejection::Unauthenticated,
                 _ => Rejection::ServerError,
             },
@@ -537,7 +543,8 @@ fn note(server: &Server, unanswered: &Unanswered, request_id: &str) {
     }
 }
 
-/// A request without room for its body is not audited, because it would keep that body meanwhile.
+/// Refuses a request for whose body there is no memory. The request is not audited, because it
+/// would keep its body in memory while the audit record is written.
 impl From<Throttled> for Unanswered {
     fn from(throttled: Throttled) -> Self {
         Self::CallRefused(Failure::from(throttled).refusal())
@@ -571,8 +578,8 @@ async fn answer_open(
         service: parsed.service(),
         op: row.map(|row| &row.op),
     };
-    // The lead is taken before the caller's records are read, but a failure to take it is reported
-    // only after authentication.
+    // The lead (a cluster leader's permission to make changes) is taken before the caller's records
+    // are read. A failure to take it is reported only after authentication.
     let lead = row.map_or(Ok(None), |row| forwarding::lead_for(core, &row.op));
     let (caller, region) = sent.caller(core).await?;
     let Some(Row { op, run, .. }) = row else {
@@ -671,7 +678,8 @@ fn named_by_target(target: &str) -> Option<(&'static AwsService, &str)> {
     let (prefix, operation) = target.rsplit_once('.')?;
     let service = services::service(|service| {
         let json = service.json.as_ref();
-        // SDKs that are generated from Smithy models omit the namespace, which CloudTrail has.
+        // The prefix may lack its namespace: CloudTrail's has one, and SDKs that are generated from
+        // Smithy models omit it.
         json.is_some_and(|json| {
             let namespace = json.target_prefix.strip_suffix(prefix);
             namespace.is_some_and(|namespace| namespace.is_empty() || namespace.ends_with('.'))
@@ -723,10 +731,12 @@ fn source(request: &Request) -> Result<Source, AuthFailure> {
             Some(service_headers::via(principal, &request.headers)?),
         ),
     };
-    // Treating a header with non-ASCII bytes as absent would bypass a Deny on its condition key.
+    // Invalid UTF-8 is converted lossily. Treating such a header as absent would bypass a Deny on
+    // its condition key.
     let text = |name| {
         let bytes = request.headers.get(name)?.as_bytes();
-        // Validation has a fast path for ASCII, which lossy conversion lacks.
+        // Try `from_utf8` first, because it has a fast path for ASCII, which lossy conversion
+        // lacks.
         let valid = str::from_utf8(bytes).map(str::to_owned);
         Some(valid.unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned()))
     };
@@ -868,8 +878,8 @@ impl PlainError {
             | Unanswered::CallDenied(refusal, _) => Self::refused(refusal.clone()),
             Unanswered::Failed(failure) => Self::refused(failure.refusal()),
             Unanswered::Common(error, message) => common(*error, message),
-            // These cannot reach a client: forms get Query errors, lost replies are never sent, and
-            // requests for the leader are forwarded.
+            // These variants never reach a client in this format: forms get Query errors, lost
+            // replies are never sent, and requests for the leader are forwarded.
             Unanswered::NotForm(_)
             | Unanswered::UnknownAction(_)
             | Unanswered::Lost
@@ -912,7 +922,9 @@ fn in_query(service: &AwsService, unanswered: &Unanswered) -> QueryError {
             let own = QueryException::named(service.errors.name(refusal.exception));
             refusal.exception = own.unwrap_or(QueryException::InternalFailure).into();
         }
-        // Query has no such code, and would hide the main site's name behind an internal error.
+        // A standby refuses a change with UnsupportedOperationException and a message that names
+        // the main site. Query has no code for that exception and would send an internal error
+        // without the message, so it is sent as a validation error.
         let message = refusal.message.as_deref().unwrap_or_default();
         if message.starts_with(text::READ_ONLY) {
             refusal.exception = QueryException::Validation.into();

@@ -32,8 +32,8 @@ use crate::server::Server;
 pub use key_store::{KeyStore, KeyStoreOptions};
 use login::Login;
 
-/// How long a request may wait for the HSM. KMS gives up after 250 ms, but other clients, and the
-/// first request after a start, which logs in, may take longer.
+/// How long a request may wait for the HSM. AWS KMS gives up after 250 ms, but the limit is higher:
+/// other clients may wait longer, and the first request after a start must also log in.
 const HSM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The key stores that the proxy serves.
@@ -183,7 +183,8 @@ impl Authenticated {
         login: &Result<Arc<Login>, ErrorResponse>,
         request: &xks::Request,
     ) -> Outcome {
-        // XKS specification, GetHealthStatus: it is excluded from secondary authorization.
+        // XKS specification, GetHealthStatus: this operation is exempt from the check of the AWS
+        // principal, which the specification calls secondary authorization.
         if self.operation != Operation::GetHealthStatus && !self.key_store.allows(&request.metadata)
         {
             let message = "The principal is not in allowed_principals of this key store.";

@@ -96,7 +96,8 @@ async fn answer_open(core: &Core, request: &Request, request_id: &str) -> Respon
     }
 }
 
-/// The caller holds the lead. Returns `None` if the request had no effect because the lead was lost.
+/// Answers a request while the caller holds the lead, which is the leader's permission to make
+/// changes. Returns `None` if the request had no effect because the lead was lost.
 async fn answer_as_leader(
     core: &Core,
     request: &Request,
@@ -110,8 +111,8 @@ async fn answer_as_leader(
         }
         log_failure(failure, request_id, "ACME");
     }
-    // A request that changed nothing may be the retry of one whose change has not yet reached all
-    // nodes.
+    // Wait until all nodes have this node's commits, even if the request changed nothing. It may be
+    // the retry of a request whose change has not yet reached all nodes.
     if let Some(nodes) = core.nodes().filter(|_| request.method == Method::POST) {
         Box::pin(nodes.settle()).await;
     }

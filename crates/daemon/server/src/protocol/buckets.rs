@@ -1,4 +1,5 @@
-//! Reads of bucket settings for the console, which needs no S3 gateway. Objects are never served.
+//! Answers the console's reads of bucket settings, so that the console needs no S3 gateway. Objects
+//! are never served.
 
 use http::{HeaderName, Response, StatusCode};
 

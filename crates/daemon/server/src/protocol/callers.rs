@@ -76,8 +76,9 @@ impl<'r> Sent<'r> {
         }
     }
 
-    /// Authenticates on a standby. If the credential is unknown or the attempt fails, it catches up
-    /// with the journal or waits for a promotion, and tries once more.
+    /// Authenticates on a standby. If the credential is unknown or cannot be checked, the standby's
+    /// store may be outdated. It then catches up with the journal or waits for a promotion, and
+    /// tries once more.
     async fn authenticate_on_standby(
         &self,
         core: &Core,
@@ -132,7 +133,9 @@ impl<'r> Sent<'r> {
                     Unverified::Failed(failure) => Unanswered::Failed(failure),
                 },
             )?;
-        // These operations reach only what such sessions can use through other services.
+        // Some services refuse user sessions, which come from GetSessionToken or GetFederationToken
+        // without MFA. These operations are exempt, because they reach only what a user session can
+        // already use through other services.
         let serves_sessions = |op: &Op| {
             matches!(
                 op.name,
@@ -163,9 +166,12 @@ impl<'r> Sent<'r> {
         }
     }
 
-    /// Returns the Region whose partition the caller's ARN uses. IAM and STS resources have ARNs in
-    /// only one partition. With a second spelling, a Deny that names the resource, or a rule that
-    /// forbids attaching a policy, would not match.
+    /// Returns the Region whose partition the caller's ARN uses.
+    ///
+    /// For IAM and STS that is the home Region, whichever Region was signed, so that their
+    /// resources have ARNs in only one partition. If a resource had a second ARN in another
+    /// partition, a Deny that names the resource, or a rule that forbids attaching a policy, would
+    /// not match that ARN.
     fn home(&self, signed: &Region) -> Result<Region, Unanswered> {
         let acts_on_nothing = |op: &Op| op.resource == ResourceKind::Nothing;
         match self.service.place.is_global() && !self.op.is_some_and(acts_on_nothing) {
@@ -174,8 +180,8 @@ impl<'r> Sent<'r> {
         }
     }
 
-    /// STS API, AssumeRoleWithWebIdentity: needs no signature. If there is one, it only selects the
-    /// Region.
+    /// Returns the unauthenticated caller of AssumeRoleWithWebIdentity, which needs no signature
+    /// (STS API). If the request has a signature, it only selects the Region.
     fn unsigned(&self, form: &Form, now: UnixMillis) -> Result<(Caller, Region), Unanswered> {
         let region = match self.claim(now) {
             Ok(claim) => claim.region,
@@ -200,8 +206,9 @@ impl<'r> Sent<'r> {
         Ok((Caller::service(principal, account), region))
     }
 
-    /// Returns the caller on whose behalf the S3 gateway calls. Fails if the forward session is
-    /// unknown or has expired, or if the operation is not in [`FORWARDED`].
+    /// Returns the caller on whose behalf the S3 gateway calls. `session` names a forward session,
+    /// in which the server remembers a client that it has authenticated for the gateway. Fails if
+    /// that session is unknown or has expired, or if the operation is not in [`FORWARDED`].
     fn forwarded(
         &self,
         core: &Core,

@@ -17,8 +17,8 @@ use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
 
 /// The same limit as for a body that is not compressed.
 const BYTES_MAX: usize = 1 << 20;
-/// Each compressed body is charged at least this much, which limits how many can wait for
-/// decompression.
+/// Each compressed body is charged at least this much of the memory for request bodies, which
+/// limits how many bodies can wait for decompression.
 const COUNTED_BYTES_MIN: usize = 64 << 10;
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 
@@ -37,8 +37,9 @@ pub(super) fn reply_form(protocol: Protocol) -> ReplyForm {
     }
 }
 
-/// Verifies the signature, and only then expands the body, in the account's turn for long work. A
-/// damaged or oversized body stays compressed, so the parser rejects it.
+/// Verifies the signature, and only then decompresses the body. The decompression is long work, so
+/// it waits in a queue where accounts take turns. Returns `None` for a damaged or oversized body,
+/// which stays compressed, so that the parser rejects it.
 pub(super) async fn decompress(
     core: Option<&Core>,
     request: &Request,

@@ -55,7 +55,7 @@ fn response(status: StatusCode, content_type: &'static str, body: Bytes) -> Resp
     *response.status_mut() = status;
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    // A proxy must not hide a revocation.
+    // A proxy's cached copy must not hide a revocation.
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     response
 }

@@ -1,5 +1,6 @@
-//! Request handling in a cluster. A node answers only while it holds a lease. It forwards the
-//! requests that need the leader, which authenticates, authorizes and audits them again.
+//! Request handling in a cluster. A node answers only while it holds a lease, which shows that its
+//! copy of the store was recently current. It forwards the requests that need the leader, and the
+//! leader authenticates, authorizes and audits them again.
 
 use std::net::IpAddr;
 use std::pin::pin;
@@ -26,7 +27,7 @@ use super::{
 };
 use crate::server::Server;
 
-/// The headers that a reply can have beside its type and its request ID.
+/// The headers that a reply can have besides its content type and its request ID.
 const REPLY_HEADERS: [&str; 5] = [
     super::UNCOPIED_HEADER,
     super::cbor::PROTOCOL_HEADER,
@@ -58,7 +59,8 @@ pub(super) struct Forward {
     service: Option<String>,
 }
 
-/// The leader's reply, without the type that follows from the request.
+/// The leader's reply. It omits the content type, which the forwarding node derives from the
+/// request.
 #[derive(Encode, Decode)]
 pub(super) struct Forwarded {
     #[n(0)]
@@ -154,11 +156,13 @@ pub(crate) fn is_for_leader(op: &Op) -> bool {
     op.audit == AuditClass::Mutation || *op.service == cloudhsm::SERVICE
 }
 
-/// Takes the lead if `op` needs it. Fails with `ForLeader` if this node cannot take it.
+/// Takes the [`Lead`], the leader's permission to make changes, if `op` needs it. Fails with
+/// `ForLeader` if this node cannot take it.
 pub(super) fn lead_for(core: &Core, op: &Op) -> Result<Option<Lead>, Unanswered> {
     match core.nodes() {
         Some(nodes) if is_for_leader(op) => match nodes.lead() {
-            // Without etcd there is no leader, and no change that it could be making.
+            // While etcd is unavailable, even a read that normally needs the leader runs here.
+            // There is no leader then, so no change can be under way that the read would miss.
             None if op.audit == AuditClass::Read && nodes.is_without_store() => Ok(None),
             lead => lead.map(Some).ok_or(Unanswered::ForLeader),
         },
@@ -166,11 +170,12 @@ pub(super) fn lead_for(core: &Core, op: &Op) -> Result<Option<Lead>, Unanswered>
     }
 }
 
-/// Waits until every node agrees with the answer of `op`.
+/// Waits until every other node has the state on which the answer of `op` depends, or has lost its
+/// lease.
 pub(super) async fn settle(nodes: &Nodes, op: &Op) {
     match op.audit {
-        // A call that changed nothing may be the retry of one whose change has not yet reached all
-        // nodes.
+        // Wait even if the call changed nothing. It may be the retry of a call whose change has not
+        // yet reached all nodes.
         AuditClass::Mutation => nodes.settle().await,
         AuditClass::Issue => nodes.settle_seal().await,
         AuditClass::Read | AuditClass::Cryptographic => {}

@@ -16,7 +16,7 @@ use super::{Channel, Request, Unanswered, header};
 use crate::server::kmip_gateways::HEARTBEAT_PATH;
 use crate::server::notices::LoadedFiles;
 
-/// Returns the account of the gateway that sent `request`, if one did.
+/// Returns the account of the KMIP gateway that sent `request`, or `None` for any other sender.
 pub(super) fn account(request: &Request) -> Option<AccountId> {
     match &request.peer.channel {
         Channel::Service(principal) => socket_account(principal),
@@ -35,7 +35,7 @@ pub(super) fn heartbeat(request: &Request) -> Option<(AccountId, LoadedFiles)> {
     Some((account, serde_json::from_slice(&request.body).ok()?))
 }
 
-/// Notes the Region in a heartbeat.
+/// Records the Region that a gateway's heartbeat names in its query.
 pub(super) fn note_region(core: Option<&Core>, request: &Request, account: AccountId) {
     if let (Some(core), Some(Ok(region))) = (core, request.uri.query().map(str::parse)) {
         service::regions::note(core, account, region);

@@ -1,7 +1,7 @@
-//! Rejects a change that repeats the request token of an earlier one. A browser resends a POST
+//! Rejects a change that repeats the request token of an earlier change. A browser resends a POST
 //! when a reused connection closes before the response, and the console cannot prevent that.
 //!
-//! Changes run on the leader, so its memory covers all nodes.
+//! Changes run on the leader, so the tokens in the leader's memory cover the requests to all nodes.
 
 use std::collections::{HashSet, VecDeque};
 use std::future::ready;
@@ -16,10 +16,11 @@ use strongroom_core::request::{Run, Running};
 use strongroom_crypto::digest::sha256;
 
 const HEADER: &str = "x-strongroom-request-token";
-/// A resent request follows the original within milliseconds.
+/// The number of tokens that are remembered. It is enough, because a resent request follows the
+/// original within milliseconds.
 const TOKENS_MAX: usize = 4096;
 
-/// The digests of the latest tokens, each with its caller.
+/// The digests of the latest tokens. Each digest covers a token and its caller's ARN.
 #[derive(Default)]
 struct Recent {
     all: HashSet<[u8; 32]>,

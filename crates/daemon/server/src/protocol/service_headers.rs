@@ -36,7 +36,8 @@ pub(super) fn forwarded(headers: &HeaderMap) -> Option<&str> {
 /// Returns the Region that a service calls, and the account on whose behalf it does so:
 /// `Authorization: Strongroom-Service Region=us-east-1, Account=111122223333`.
 pub(super) fn scope(headers: &HeaderMap) -> Result<(Region, AccountId), AuthFailure> {
-    // No signature selects the headers that count, so none may be repeated.
+    // These requests have no signature that would fix the value of a repeated header, so no header
+    // may be repeated.
     let mut names = headers.keys();
     if let Some(name) = names.find(|name| headers.get_all(*name).iter().count() > 1) {
         return Err(AuthFailure::DuplicatedHeader(name.to_string()));

@@ -32,8 +32,8 @@ use strongroom_aws::strongroom::sign_in::{
 
 /// The paths at which the console and `login` receive the redirect.
 const REDIRECT_PATHS: [&str; 2] = ["/sso.html", "/callback"];
-/// The maximum size of a step, including its code, that the server queues and sends to the
-/// provider.
+/// The maximum size of a [`Step`], including its authorization code, when the server itself calls
+/// the provider. It bounds what the server queues and sends to the provider.
 const DIRECT_STEP_BYTES_MAX: usize = 8192;
 const DEFAULT_SESSION_SECONDS: i64 = 3600;
 
@@ -61,7 +61,7 @@ impl From<Interruption> for Reply {
 }
 
 impl SignIn {
-    /// `secret` reads the client secret, if the client has one.
+    /// Creates the sign-in flow. `secret` reads the client secret, if the client has one.
     pub fn new(settings: Settings, secret: Option<ReadSecret>) -> Self {
         Self {
             settings,
@@ -79,7 +79,8 @@ impl SignIn {
     async fn serve(&self, core: &Weak<Core>, body: &[u8]) -> Result<Reply, Interruption> {
         let step = parse_form(body).and_then(|form| serde_json::from_str(form.get("step")?).ok());
         let step: Step = step.ok_or_else(|| failure("the sign-in request is malformed"))?;
-        // The provider checks the rest against the client's registration.
+        // Only the path of the redirect URI is checked here. The provider checks the rest against
+        // the client's registration.
         if !REDIRECT_PATHS
             .iter()
             .any(|path| step.redirect_uri.ends_with(*path))
@@ -137,7 +138,8 @@ impl SignIn {
         let token = provider.redeem(self, &metadata, &grant).await?;
         let claims = Claims::read(&token, &self.settings)
             .inspect_err(|error| provider.report_unusable(error))?;
-        // Not reported: the client chooses the nonce.
+        // A wrong nonce is not reported as a health condition, because the client chooses the nonce
+        // and could cause the report at will.
         claims.check_nonce(&derive("nonce", &redirect.verifier))?;
         Ok(Reply::Assume(self.offer(token, &claims)))
     }
@@ -183,7 +185,8 @@ impl SignIn {
         })
     }
 
-    /// Verifies the token first, because the durations are settings of the roles.
+    /// Sets the session duration of each role in `offer`. It verifies the ID token first, because
+    /// the durations are settings of the roles, which an unauthenticated client must not learn.
     fn set_durations(&self, core: &Core, offer: &mut Offer) -> Result<(), Interruption> {
         let settings = &self.settings;
         let providers = core.settings.identity_providers.load();
@@ -227,7 +230,8 @@ impl SignIn {
     }
 }
 
-/// Returns the role's MaxSessionDuration. AssumeRoleWithWebIdentity reports an unreadable role.
+/// Returns the role's MaxSessionDuration, or `None` if the role cannot be read. The client then
+/// gets that error from AssumeRoleWithWebIdentity.
 fn session_seconds(core: &Core, role: &Role) -> Option<i64> {
     let account = role.arn.split(':').nth(4)?.parse().ok()?;
     let found = core
@@ -260,11 +264,13 @@ fn code(metadata: &Metadata, redirect: &Redirect) -> Result<String, Interruption
 }
 
 fn parse_form(form: &[u8]) -> Option<query::Form> {
-    // This parser refuses repeated parameters (RFC 6749 §3.1), but needs an Action.
+    // The Query parser refuses repeated parameters, as RFC 6749 §3.1 requires. It needs an Action,
+    // so it gets a dummy.
     query::parse_with_url("Action=SignIn", form).ok()
 }
 
-/// With an empty label, this is the S256 challenge (RFC 7636 §4.2).
+/// Derives a value from the PKCE `verifier`. With an empty label, the value is the S256 challenge
+/// (RFC 7636 §4.2).
 fn derive(label: &str, verifier: &str) -> String {
     URL_SAFE_NO_PAD.encode(sha256(&[label.as_bytes(), verifier.as_bytes()]))
 }

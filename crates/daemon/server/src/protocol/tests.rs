@@ -29,7 +29,7 @@ const FORMS: &[(&str, Protocol, &str)] = &[
     ("strongroom", Protocol::Json, "InternalServiceException"),
 ];
 
-/// Returns those, and the JSON protocol of every other service. S3 has its own test.
+/// Returns [`FORMS`], and a JSON entry for every other service. S3 has its own test.
 fn forms() -> Vec<(&'static str, Protocol, &'static str)> {
     let mut forms = FORMS.to_vec();
     for service in services::services().filter(|service| service.name != "s3") {

@@ -88,8 +88,9 @@ async fn answer_anywhere(
     }
 }
 
-/// Answers on a standby. If a token, key or version is missing and no call has checked the journal
-/// for it yet, it catches up with the journal and tries once more.
+/// Answers on a standby. If the request fails for a missing token, key or version, the standby
+/// catches up with the journal and tries once more. A refusal by a call is not retried, because the
+/// call has already checked the journal.
 async fn answer_on_standby(
     core: &Core,
     following: &Following,

@@ -24,7 +24,8 @@ pub struct KeyStoreOptions {
     pub user: String,
     /// The file with that user's password.
     pub password_file: PathBuf,
-    /// The crypto users whose keys are served. Any user can share a key with `user`.
+    /// The crypto users whose keys are served. The list is needed because any crypto user can share
+    /// a key with `user`.
     pub key_owners: Vec<String>,
     /// Patterns of the AWS principals that may use keys, with the wildcards `*` and `?`.
     pub allowed_principals: Vec<String>,
@@ -93,7 +94,8 @@ impl KeyStore {
         principal.is_some_and(|arn| patterns.iter().any(|pattern| matches_pattern(pattern, arn)))
     }
 
-    /// Deleting the file revokes the credentials. It is still a fault, because it prevents a start.
+    /// Reloads the credentials. Deleting the file revokes them all. That is still reported as a
+    /// fault, because the server would not start without the file.
     fn reload_credentials(&self) -> Result<(), FileFault> {
         let file = &self.options.credentials_file;
         if matches!(file.try_exists(), Ok(false)) {
@@ -108,7 +110,8 @@ impl KeyStore {
         Ok(())
     }
 
-    /// Each stored password gets one login attempt, so an unchanged file stores nothing.
+    /// Reloads the password. An unchanged file stores nothing, because each stored password gets
+    /// one new login attempt, and repeating a wrong password would lock the user out.
     fn reload_password(&self) -> Result<(), FileFault> {
         let password = Password::read(&self.options.password_file)?;
         if !password.is_same_as(&self.password.load()) {

@@ -1,5 +1,6 @@
-//! The crypto user of each key store. It exists while the server is unsealed, and is replaced only
-//! when its password file is changed or touched. Until then a rejected password is not tried again.
+//! The login of each key store as its crypto user. A login exists while the server is unsealed, and
+//! is replaced only when its password file is changed or touched. Until then a rejected password is
+//! not tried again.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -54,7 +55,7 @@ impl Login {
         let text = Secret::new(password.text.expose().clone());
         let epoch = u64::from_be_bytes(core.env.random_bytes());
         let user = CryptoUser::new(cluster.clone(), &options.user, text, epoch);
-        // A touched file keeps a login that works, because a new one could fail.
+        // If the file was only touched, a login that works is kept, because a new login could fail.
         let kept = known.filter(|login| login.user.can_replace(&user));
         let login = Arc::new(Self {
             user: kept.map_or_else(|| Arc::new(user), |login| Arc::clone(&login.user)),

@@ -18,7 +18,8 @@ use super::{Outcome, errors};
 
 const VENDOR: &str = "Strongroom";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The label of the session key of health checks. No external key ID has a space.
+/// The label of the session key of health checks. It cannot collide with an external key ID,
+/// because those have no spaces.
 const TEST_KEY_LABEL: &str = "XKS health check";
 
 const USAGES: &[(u32, &str)] = &[
@@ -72,8 +73,9 @@ pub(super) async fn execute(core: &Core, login: &Login, key_id: &str, action: &A
 }
 
 impl Hsm<'_> {
-    /// Skips the keys of unlisted owners. Sharing needs no consent, so any crypto user could
-    /// otherwise block a label or put a key in its place.
+    /// Finds the key with `label`, and skips keys whose owner is not in `key_owners`. Sharing a key
+    /// needs no consent from the recipient, so any crypto user could otherwise make a label
+    /// ambiguous, or put its own key in place of the real one.
     async fn find_key(&self, label: &str) -> Result<Object, ErrorResponse> {
         let mut template = secret_key_template(label);
         template.set_flag(cka::TOKEN, true);
@@ -142,7 +144,8 @@ impl Hsm<'_> {
         plaintext: &[u8],
         aad: &[u8],
     ) -> Result<[u8; 32], ErrorResponse> {
-        // XKS specification, Appendix C: hash first, so that no later corruption goes unnoticed.
+        // XKS specification, Appendix C: compute the integrity value before the test decryption, so
+        // that no later corruption goes unnoticed.
         let integrity_value = ciphertext.integrity_value(aad);
         match self.decrypt(key, ciphertext, aad).await {
             Ok(decrypted) if decrypted.matches(plaintext) => Ok(integrity_value),
@@ -155,7 +158,8 @@ impl Hsm<'_> {
     async fn check_health(&self) -> Result<HealthStatus, ErrorResponse> {
         let health = match self.use_test_key().await {
             Ok(()) => Health::Active,
-            // A session key exists in one HSM only, so another HSM has taken over meanwhile.
+            // A session key exists in one HSM only. If it is gone, another HSM has taken over
+            // during the check.
             Err(error) if error.name == ErrorName::KeyNotFound => Health::Degraded,
             Err(error) => return Err(error),
         };
@@ -215,7 +219,8 @@ fn describe(key: &Object) -> KeyMetadata {
     KeyMetadata {
         key_spec: key_spec(attributes).to_owned(),
         key_usage: usages.map(|(_, name)| (*name).to_owned()).collect(),
-        // XKS specification, GetKeyMetadata: the status of keys that have no disabled state.
+        // XKS specification, GetKeyMetadata: a key that has no disabled state is reported as
+        // enabled.
         is_enabled: true,
     }
 }

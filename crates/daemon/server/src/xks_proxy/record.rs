@@ -48,8 +48,9 @@ impl Event<'_> {
         appended.map_err(|_| Failure::Internal(Cause::Audit))
     }
 
-    /// The record belongs to the account and Region of the cluster. The KMS key is not one of its
-    /// resources: an account of this server with the same number would get a copy of the event.
+    /// Builds the record, which belongs to the account and Region of the cluster. The AWS KMS key
+    /// is not listed as a resource, because an account of this server with the same number as its
+    /// AWS account would then get a copy of the event.
     fn record(&self, core: &Core) -> Result<Record, Cause> {
         let (request, env) = (self.request, &core.env);
         let operation = request.operation.name();

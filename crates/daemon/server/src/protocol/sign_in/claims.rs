@@ -51,7 +51,8 @@ impl Claims {
     /// Explains why the groups in `claim` match no role.
     pub(super) fn explain_no_role(&self, claim: &str) -> String {
         let person = self.person();
-        // OpenID Connect Core §5.6.2. Entra ID does this above 200 groups.
+        // A distributed claim (OpenID Connect Core §5.6.2) is named in the token but stored
+        // elsewhere. Entra ID sends the groups that way if there are more than 200.
         let is_distributed = self
             .0
             .get("_claim_names")

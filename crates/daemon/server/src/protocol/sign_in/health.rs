@@ -5,7 +5,8 @@ use std::sync::Weak;
 use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
 
-/// Each kind is kept separately, so that a made-up code cannot replace or end a lasting fault.
+/// A kind of fault. Each kind is reported separately, so that a sign-in with a made-up
+/// authorization code cannot replace or end the report of a lasting fault.
 #[derive(Clone, Copy)]
 pub(super) enum Fault {
     /// A sign-in got no permit to call the provider.
@@ -50,7 +51,7 @@ pub(super) struct Health<'h>(pub(super) &'h Weak<Core>);
 impl Health<'_> {
     pub(super) fn report(self, fault: Fault, cause: &str) {
         let Some(core) = self.0.upgrade() else { return };
-        // Anyone can cause repetitions, so they are not logged.
+        // Only the first occurrence is logged, because anyone can cause repetitions.
         if !core.health.has_findings(fault.source()) {
             tracing::warn!(cause, "single sign-on failed");
         }

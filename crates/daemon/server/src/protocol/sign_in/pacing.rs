@@ -1,4 +1,5 @@
-//! Limits the calls to the token endpoint, which anyone can cause with a made-up code.
+//! Limits the calls to the token endpoint, which anyone can cause with a made-up authorization
+//! code.
 //!
 //! Calls get permits in the order of their arrival, and a failed call keeps its permit for a while.
 
@@ -13,7 +14,8 @@ use super::{Interruption, failure};
 const PERMITS: usize = 16;
 const FAILURE_PAUSE: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// Bounds memory, because a request keeps waiting after its client has disconnected.
+/// The maximum number of calls that wait for a permit. It bounds memory, because a request keeps
+/// waiting after its client has disconnected.
 const WAITERS_MAX: usize = 1024;
 
 pub(super) struct Pacing {

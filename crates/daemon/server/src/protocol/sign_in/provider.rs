@@ -14,9 +14,10 @@ use strongroom_aws::strongroom::sign_in::{ProviderResponse, Settings};
 
 /// How the provider is reached.
 pub(super) enum Provider<'p> {
-    /// The server calls it.
+    /// The server calls the provider.
     Direct(Direct<'p>),
-    /// It has a key file, so the server may have no route to it, and the client calls it.
+    /// The client calls the provider, and relays these responses. This applies if the provider's
+    /// keys are configured in a file, because the server may then have no route to the provider.
     // INVARIANT: the server calls no URL from these responses, which anyone can write.
     Relayed(&'p [ProviderResponse]),
 }
@@ -56,7 +57,8 @@ impl Provider<'_> {
         }
     }
 
-    /// Reports an unusable ID token, unless it was relayed: anyone can write those.
+    /// Reports an unusable ID token as a health condition, unless it was relayed: anyone can forge
+    /// a relayed token.
     pub(super) fn report_unusable(&self, interruption: &Interruption) {
         if let (Self::Direct(direct), Interruption::Failure(cause)) = (self, interruption) {
             direct.health.report(Fault::Configuration, cause);
@@ -136,7 +138,7 @@ async fn post(
         .map_err(|fault| hidden(fault.to_string()))?;
     let id = sign_in.settings.client_id.as_str();
     let (mut form, mut authorization) = (grant.to_vec(), None);
-    // RFC 6749 §2.3 allows only one method in a request.
+    // RFC 6749 §2.3 allows only one method of client authentication in a request.
     match secret.as_ref().map(|secret| secret.expose().as_str()) {
         None => form.push(("client_id", id)),
         Some(secret) if accepts_basic(metadata) => authorization = Some(basic(id, secret)),
@@ -155,7 +157,7 @@ async fn post(
         .map_err(|error| hidden(format!("{url}: {error}")))?;
     let status = response.status();
     let response: ProviderResponse = serde_json::from_slice(response.body()).unwrap_or_default();
-    // A verdict on the code or the client shows that the endpoint works.
+    // If the endpoint rejects the authorization code or the client, the endpoint itself works.
     let is_verdict =
         response.error.as_deref() == Some("invalid_grant") || rejects_client(&response);
     let is_outage =
@@ -176,7 +178,8 @@ async fn post(
     token_in(&response)
 }
 
-/// OpenID Connect Discovery §3 makes this method the default.
+/// Returns whether the token endpoint accepts `client_secret_basic`, which OpenID Connect Discovery
+/// §3 makes the default.
 fn accepts_basic(metadata: &Metadata) -> bool {
     let methods = metadata.token_endpoint_auth_methods_supported.as_ref();
     methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic"))

@@ -34,7 +34,8 @@ struct Written {
     status: u16,
     #[n(1)]
     body: ByteVec,
-    /// Present if the change has ended access without a copy in the backup journal.
+    /// Present if the change has revoked access, and the backup journal has no copy of the
+    /// revocation.
     #[n(2)]
     is_uncopied: Option<bool>,
 }
@@ -46,7 +47,7 @@ pub(crate) fn register(server: &Server) {
         let request = forward.into_request()?;
         let _lead = core.lead_forwarded_call()?;
         let request_id = uuid(&*server.env.random);
-        // A login changes nothing, so no node forwards one.
+        // The login settings are not needed: a login changes nothing, so no node forwards a login.
         let logins = Logins::default();
         let (result, is_uncopied) =
             uncopied::watch(pin!(answer_open(&core, &logins, &request, &request_id))).await;

@@ -36,7 +36,8 @@ pub(super) async fn answer(
         ("GET" | "HEAD", "/v1/sys/health", _) => health(server, query).await,
         ("GET", "/v1/sys/seal-status", "") => Ok((StatusCode::OK, seal_status(server))),
         ("GET", "/v1/sys/init", "") => Ok((StatusCode::OK, json!({"initialized": true}))),
-        // `vault status` asks for it. With `ha_enabled`, clients would look for an active node.
+        // `vault status` calls this endpoint. If `ha_enabled` were true, clients would look for an
+        // active node.
         ("GET", "/v1/sys/leader", "") => Ok((
             StatusCode::OK,
             json!({"ha_enabled": false, "is_self": false, "leader_address": ""}),
@@ -46,7 +47,8 @@ pub(super) async fn answer(
     Some(result.map(|(status, body)| (status, body.to_string().into_bytes())))
 }
 
-/// Omits Vault's counts of shares, because nobody can unseal the server through this listener.
+/// Returns the body of `sys/seal-status`. It omits Vault's counts of shares, because nobody can
+/// unseal the server through this listener.
 fn seal_status(server: &Server) -> Value {
     json!({
         "type": "strongroom",
@@ -96,7 +98,9 @@ impl HealthCodes {
         Ok(codes)
     }
 
-    /// No parameter hides a server that is unsealed but cannot serve, such as a node without a lease.
+    /// Returns the status code for a server with these `obstacles`. A server that is unsealed but
+    /// cannot serve, such as a node without a lease, always gets 503: no query parameter can hide
+    /// that.
     pub(super) fn select(&self, obstacles: &[Restriction]) -> StatusCode {
         match obstacles {
             [] => self.active,
