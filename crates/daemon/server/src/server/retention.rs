@@ -1,6 +1,16 @@
 //! Keeps the audit log within its retention and in the backup target, and watches its files and the
 //! disk (docs/design/audit.md).
 //!
+//! These modules use the following terms:
+//!
+//! - A *segment* is one file of an audit log. The newest is open, and the others are closed.
+//! - A *statement* is a signed audit record that declares which oldest segments pruning removes.
+//!   Without it, a log that lacks its beginning fails verification.
+//! - The *archive* is the copy of the logs in the backup target.
+//! - A segment is *evicted* if its content is only in the archive, and its local file has only a
+//!   descriptor.
+//! - The *registry* is the record that lists the logs of all present and former nodes and standbys.
+//!
 //! Each pruning runs in a task of its own, so it is never cancelled halfway. It holds the open
 //! records only briefly, because sealing waits for them.
 
@@ -51,10 +61,11 @@ pub use pruner::Pruned;
 
 /// The shortest pause between two checks of the log or the disk.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The pause after a failure, which may have left a statement in the log.
+/// The longest pause between two rounds. It also follows a failure, because each failed round may
+/// add a statement to the log.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Within those bounds, a round that removed nothing is followed by a pause of this multiple of its
-/// duration.
+/// A round that removed nothing is followed by a pause of this multiple of its duration, between
+/// [`PAUSE_MIN`] and [`PAUSE_MAX`].
 const PAUSE_FACTOR: u32 = 20;
 
 /// The part of a server that prunes.
@@ -69,7 +80,8 @@ pub(super) struct RetentionState {
     archiving: Archiving,
     /// Whether the archive may lack evicted segments, of any log in the data folder.
     lacks_evicted: AtomicBool,
-    /// The first segment of the log, if a signed statement explains that start.
+    /// The number of the log's first segment if a signed statement explains why the log starts
+    /// there, or else 0.
     stated_start: AtomicU64,
 }
 
@@ -89,7 +101,7 @@ impl RetentionState {
 
 impl Server {
     /// Returns the findings of the last rounds: a filling disk, a retention that cannot be met, or
-    /// a copy that is behind or incomplete.
+    /// an archive that is behind or incomplete.
     pub fn retention_health(&self) -> Vec<Finding> {
         let (state, now) = (&self.retention, self.env.clock.monotonic());
         let archive = state.archive();
@@ -111,7 +123,7 @@ impl Server {
     }
 
     /// Removes the segments whose records are all older than `before`. An error means that nothing
-    /// was attempted; it is for the operator.
+    /// was attempted; its text is for the operator.
     pub async fn prune_audit_log(
         self: &Arc<Self>,
         before: UnixMillis,

@@ -1,6 +1,7 @@
-//! Brings the other logs in the backup target into this server's searches and deliveries: that of a
-//! lost server after a restore, and those of serving standbys (docs/design/audit.md). They become
-//! copies in the data folder, like the logs of former nodes.
+//! Brings the other logs in the archive into this server's searches and deliveries: the log of a
+//! lost server after a restore, and the logs of serving standbys (docs/design/audit.md). They
+//! become copies in the data folder, like the logs of former nodes. The [parent module](super)
+//! defines the terms.
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
@@ -37,10 +38,10 @@ use crate::server::Server;
 const JOB: &str = "reading the audit logs in the backup target";
 /// The pause between two checks of the registry of logs. Such a check does not access the target.
 const TICK: Duration = Duration::from_millis(100);
-/// How often all logs are compared with the archive.
+/// The interval of full rounds, which compare all logs with the archive.
 const FULL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// A shorter failure is not reported.
+/// A failure is reported only after it has lasted this long.
 const FAILURE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The worker that downloads other logs from the backup target.
@@ -52,20 +53,21 @@ pub(super) struct Adopter {
     sending_pause: Backoff,
     last_round: Instant,
     failing_since: Option<Instant>,
-    /// By log, the state that its copy has reached.
+    /// For each log, the latest state in the archive that the local copy has caught up with.
     reached: HashMap<LogId, LogState>,
 }
 
-/// A change of any of these calls for a full round.
+/// The facts that decide a full round. If any of them changes, a full round is due.
 #[derive(Clone, PartialEq, Eq)]
 struct Situation {
     own: LogId,
     /// The time of a restore whose earlier logs have not been found.
     restore: Option<Millis>,
     /// Whether the archive has been seen to work since that restore. Only then can an empty archive
-    /// be told from a missing disk.
+    /// be distinguished from a missing disk.
     is_archive_usable: bool,
-    /// The first segment of each log that only copies have.
+    /// The first segment of each detached log. No node of this site continues such a log, so only
+    /// copies have its records.
     detached: Vec<(LogId, u64)>,
     may_upload: bool,
     lacks_evicted: bool,
@@ -115,10 +117,12 @@ impl Adopter {
 
     /// Returns the round that is due, if any.
     fn plan(&self, server: &Server, core: &Core, interval: Duration) -> Option<Round> {
-        // The job that maintains the copies reports an unreadable registry.
+        // An unreadable registry is not reported here, because the job that maintains the copies
+        // reports it.
         let (registry, time) = (Registry::read(core).ok()?, Time::of(core));
         let own = core.audit.id();
-        // If its record is damaged, the restore time reads as the current time, and is ignored.
+        // If the record of the restore is damaged, the restore time reads as the current time. Such
+        // a time is ignored.
         let restore = core
             .restore_time()
             .filter(|restore| !(time.now..=server.env.clock.now()).contains(restore));
@@ -200,7 +204,8 @@ impl Adopter {
                 registry.set_unarchived(*id, false);
             }
             if found.continuity.is_some() {
-                // A node whose copy still lags sets its flag again.
+                // Clear the list of logs that the archive has not been receiving. A node whose
+                // archive still lags lists its log again.
                 (registry.continuity, registry.unarchived) = (found.continuity, None);
             }
         };
@@ -262,7 +267,9 @@ impl Round {
             .first()
             .map_or(0, |(number, _)| *number);
         let (mut found, own) = (Found::default(), self.situation.own);
-        // The archive of this server's log is compared first, if a restore has brought an earlier part of it.
+        // After a restore, the archive may have an earlier part of this server's own log, so that
+        // log is compared first. If it diverges from the archive, it is about to be replaced, and
+        // the restore is handled in a later round.
         let restore = self.situation.restore.filter(|_| self.is_full);
         let own_upload = restore.map(|_| Upload::begin(archive, own)).transpose()?;
         let is_replacement_due = match &own_upload {
@@ -270,7 +277,8 @@ impl Round {
             None => false,
         };
         let restore = restore.filter(|_| !is_replacement_due);
-        // A standby's log has none of the calls before its promotion, which is its first restore.
+        // If this log began on a standby, its first restore is the promotion. The log has none of
+        // the main site's calls before that, so it does not count as leading up to the restore.
         let is_promotion = |state: &LogState| {
             let (listed, earlier) = (self.registry.get(own), self.registry.continuity);
             listed.is_some_and(|log| log.standby.is_some())
@@ -289,7 +297,8 @@ impl Round {
                 }
                 None => self.is_full || self.time.is_on_hold || self.lacks_standby(),
             };
-            // A node of this cluster sends its log itself.
+            // Skip the logs of running nodes, because a node of this cluster sends its log to the
+            // other nodes itself.
             let state = match (is_wanted && !self.present.contains(&id)).then(|| archive.state(id))
             {
                 Some(Err(error)) if error.kind() == ErrorKind::InvalidData => {
@@ -298,7 +307,8 @@ impl Round {
                 }
                 state => state.transpose()?.flatten(),
             };
-            // Any other unknown log belongs to a copy of this server.
+            // Only these logs are adopted. Any other log in the archive belongs to a copy of this
+            // server.
             let is_known = |state: &LogState| {
                 listed.is_some()
                     || self.time.is_on_hold
@@ -328,7 +338,8 @@ impl Round {
                 .iter()
                 .filter(|log| log.id != own && log.ended.is_some())
             {
-                // A target that is full or read-only must not keep its logs from being read.
+                // A failure is only logged, because a target that is full or read-only must not
+                // keep its logs from being read.
                 match self.keep_up(archive, log) {
                     Ok(()) => found
                         .sent
@@ -372,7 +383,8 @@ impl Round {
             archive.download(id, &folder, first..=last, &|| place(archive, &folder))?;
         }
         let is_complete = state.is_reached_in(&folder)?;
-        // A clone of a standby writes the same log under another ID.
+        // A clone of a standby writes the same log under another standby ID. Only the states of the
+        // standby that the registry names count as received.
         let is_own_standby =
             state.standby.is_some() && listed.is_none_or(|log| log.standby == state.standby);
         if is_complete && is_own_standby {
@@ -381,14 +393,16 @@ impl Round {
         Ok(is_complete)
     }
 
-    /// Returns whether a log began before `restore`. A restore skips many segment numbers, which shows
-    /// that even if the clock of the new machine is behind.
+    /// Returns whether a log began before `restore`. It compares segment numbers as well as times,
+    /// because the clock of the new machine may be behind. A restore skips many segment numbers, so
+    /// an earlier log starts at a lower number.
     fn precedes(&self, id: LogId, state: &LogState, restore: Millis) -> bool {
         let is_other = id != self.situation.own;
         state.since < restore || is_other && state.first < self.own_first
     }
 
-    /// Returns the effect of `restore`, if the logs with these `states` lead up to it.
+    /// Returns the effect of `restore` on the continuity of the audit history, if any of the logs
+    /// with these `states` leads up to the restore.
     fn continuity(&self, restore: Millis, states: &[(LogId, LogState)]) -> Option<Continuity> {
         let earlier = self.registry.continuity;
         let leading_up = states.iter().filter(|(id, state)| {
@@ -401,7 +415,8 @@ impl Round {
             true => self.folder.clone(),
             false => copy_folder(&self.folder, id),
         };
-        // That log may itself have begun with a restore whose earlier records were never recovered.
+        // The oldest of those logs may itself have begun with a restore whose earlier records were
+        // never recovered.
         let first = StoredSegment::open(&segment_path(&folder, oldest.first)).ok();
         let began = self
             .registry
@@ -453,7 +468,8 @@ fn may_list(server: &Server, core: &Core) -> bool {
         .records
         .version()
         .is_ok_and(|version| version >= StoreVersion::V5);
-    // Until the hold is recorded, the restore has no fixed time.
+    // The marker file exists until the hold is recorded in the store. Until then, the restore has
+    // no fixed time.
     is_finalized && is_writable(core) && !server.folder.path().join(MARKER_FILE).exists()
 }
 

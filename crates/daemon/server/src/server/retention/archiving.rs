@@ -1,5 +1,5 @@
-//! Copies this server's own audit log to the backup target, and reports when that falls behind
-//! (docs/design/audit.md).
+//! Copies this server's own audit log to the archive in the backup target, and reports when the
+//! archive falls behind (docs/design/audit.md). The [parent module](super) defines the terms.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -29,9 +29,10 @@ use crate::server::Server;
 const IDLE_PAUSE: Duration = Duration::from_millis(250);
 /// The longest pause after a failure.
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(20);
-/// A copy that is further behind is reported.
+/// The archive is reported as lagging once it has been behind for this long.
 const LAG_MAX: Duration = Duration::from_secs(60);
-/// How often an idle server writes the state of its log.
+/// How often an idle server writes the state of its log, which says where the log ends, to the
+/// archive.
 const STATE_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the archive is listed again, to detect changes by others.
 const LISTING_INTERVAL: Duration = Duration::from_secs(10 * 60);
@@ -54,7 +55,7 @@ struct Status {
     fault: Option<(String, &'static str)>,
     /// Whether the archive has had all of this log since the start.
     has_copied: bool,
-    /// The space that eviction can use.
+    /// The bytes in the archive that eviction can use.
     spare_bytes: u64,
     /// The last log that was replaced because the archive had more of it.
     overtaken: Option<LogId>,
@@ -71,7 +72,7 @@ struct Round {
     time: Millis,
     name: Option<String>,
     standby: Option<[u8; 16]>,
-    /// The first segment that a signed statement has left in the log.
+    /// The first segment that remains after the last signed pruning statement.
     pruned_before: u64,
     may_compress: bool,
 }
@@ -99,7 +100,8 @@ impl Status {
 }
 
 impl Archiving {
-    /// Returns how many more bytes of the log the backup target takes off the data folder's disk.
+    /// Returns how many more bytes of the log can be evicted from the data folder's disk to the
+    /// backup target.
     pub(super) fn spare_bytes(&self) -> u64 {
         locked(&self.status).spare_bytes
     }
@@ -109,7 +111,8 @@ impl Archiving {
         locked(&self.status).has_copied
     }
 
-    /// Returns whether the archive is too far behind. That is unknown while a start catches up.
+    /// Returns whether the archive is too far behind, or `None` while it is still catching up after
+    /// a start.
     pub(super) fn is_lagging(&self, now: Instant) -> Option<bool> {
         let status = locked(&self.status);
         let is_lagging = status.is_lagging(now);
@@ -120,7 +123,8 @@ impl Archiving {
         locked(&self.status).overtaken
     }
 
-    /// Returns the finding if the copy lags. It is computed on demand, because a round can hang.
+    /// Returns the finding if the archive lags. It is computed on demand instead of by the round,
+    /// because a round can hang.
     pub(super) fn finding(&self, archive: &AuditArchive, now: Instant) -> Option<Finding> {
         let (status, address) = (locked(&self.status), archive.address());
         status.is_lagging(now).then(|| {
@@ -135,7 +139,7 @@ impl Archiving {
 }
 
 impl Server {
-    /// Copies the last records, after the log has settled for a stop.
+    /// Copies the last records at shutdown. Call it after the log has been synced and signed.
     pub(in crate::server) async fn archive_before_stop(&self) {
         let finished = timeout(STOP_TIME_MAX, self.archive_audit_log()).await;
         if finished.is_err() {
@@ -143,8 +147,8 @@ impl Server {
         }
     }
 
-    /// Stores whether the archive lags. If the journal still works, a recovery thus learns that it lacks
-    /// more than the last seconds.
+    /// Records in the store whether the archive lags. If the journal still works, it carries that
+    /// record, so a recovery learns that the archive lacks more than the last seconds of the log.
     pub(super) async fn store_archive_lag(&self, core: &Core) -> Result<(), Failure> {
         let (log, now) = (core.audit.id(), self.env.clock.monotonic());
         let Some(is_lagging) = self.retention.archiving.is_lagging(now) else {
@@ -181,7 +185,8 @@ impl Server {
             Ok((upload, Outcome::Complete, spare_bytes)) => {
                 (status.behind_since, status.spare_bytes) = (None, spare_bytes);
                 status.has_copied = true;
-                // The next round looks for the missing segments again.
+                // While the archive lacks evicted segments, drop the upload, so that the next round
+                // lists the archive and looks for them again.
                 *cached =
                     (!self.retention.lacks_evicted()).then_some((upload, listed.unwrap_or(now)));
                 return Next::After(archive.interval());
@@ -214,13 +219,15 @@ impl Server {
 
     fn plan_round(&self) -> Option<Round> {
         let core = self.answering()?;
-        // A log that has lost its end is about to be replaced, unless it is a standby's.
+        // A log whose newest records have been removed is not copied, because it is about to be
+        // replaced. A standby cannot replace its log, and goes on copying.
         let is_replaced = self.audit.status().has_lost_end && !self.is_standby();
         if is_replaced || !self.backups.may_archive_audit_log(&core) {
             return None;
         }
-        // The order matters: the time must not be later than the end, and the end must not belong
-        // to a later log.
+        // The order matters. The time is read before the end, so that the end covers everything
+        // that was durable at that time. The end is read before the log's ID, so that it cannot
+        // belong to a later log.
         let (time, end) = (self.env.clock.now().into(), self.audit.durable_end());
         let standby = self
             .settings
@@ -253,7 +260,8 @@ impl Round {
             None => {
                 let upload = Upload::begin(archive, self.log)?;
                 match upload.divergence(&self.folder)? {
-                    // A standby cannot replace its log, and reports the lost records itself.
+                    // A standby continues the upload: it cannot replace its log, and it reports the
+                    // lost records itself.
                     Some(Divergence::Shortened(_)) if self.standby.is_some() => upload,
                     Some(Divergence::Shortened(end) | Divergence::Conflicting(end)) => {
                         return Ok((upload, Outcome::Diverged(end), 0));
@@ -272,7 +280,8 @@ impl Round {
     }
 
     fn copy(&self, upload: &mut Upload) -> io::Result<Outcome> {
-        // Segments that merely vanish from the folder stay in the archive.
+        // The archive's first segment advances only with a signed statement, so segments that
+        // merely vanish from the folder stay in the archive.
         let first = match upload.state() {
             Some(state) => state.first,
             None => segments(&self.folder)?
@@ -281,7 +290,8 @@ impl Round {
         };
         let first = first.max(self.pruned_before);
         let compress = |path: &Path| {
-            // A segment is sent as it is if this fails, and the compaction reports the cause.
+            // If compression fails, the segment is sent uncompressed, and the compaction worker
+            // reports the cause.
             let _ = self
                 .may_compress
                 .then(|| shrinking::compress(&self.folder, path));
@@ -298,7 +308,8 @@ impl Round {
             true => Ok(()),
             false => upload.write_state(&self.folder, writer, first, (self.end, self.time)),
         };
-        // Pruning runs even after a failure, because the target may be full.
+        // Prune the archive even if sending has failed, because the target may be full and pruning
+        // frees space.
         upload.prune(first)?;
         let is_complete = sent?;
         stated?;

@@ -1,5 +1,5 @@
-//! Selects the segments that one statement removes. It verifies them first, because a signed
-//! statement would make any fault among them look like pruning.
+//! Selects a batch: the oldest segments, whose removal one signed [statement](super) declares. It
+//! verifies them first, because that statement would make any fault among them look like pruning.
 
 use std::collections::HashMap;
 use std::io;
@@ -12,7 +12,8 @@ use strongroom_base::UnixMillis;
 
 use super::files::SegmentFile;
 
-/// A batch ends at the first header after this many bytes, so that a full disk gets room early.
+/// A batch ends at the first segment header after this many bytes, so that a full disk gets room
+/// early.
 const BATCH_BYTES: u64 = 128 << 20;
 
 /// How pruning treats a fault in the part of the log that it would remove.
@@ -40,7 +41,7 @@ pub(super) struct Due {
     pub(super) now: UnixMillis,
 }
 
-/// The oldest segments, and the header after them.
+/// The oldest segments, and the header of the first segment that is kept.
 pub(super) struct Batch {
     pub(super) segments: usize,
     pub(super) records: u64,
@@ -61,7 +62,7 @@ pub(super) struct Selection {
     pub(super) is_signed_late: bool,
 }
 
-/// Selects from `files`, which are the whole log.
+/// Selects the next batch from `files`, which are the whole log.
 pub(super) fn select(files: &[SegmentFile], due: Due, keys: &Keys) -> io::Result<Selection> {
     let mut selection = Selection::default();
     let key = |id: &CheckpointKeyId| keys.get(id).cloned();
@@ -108,7 +109,8 @@ pub(super) fn select(files: &[SegmentFile], due: Due, keys: &Keys) -> io::Result
     Ok(selection)
 }
 
-/// Returns the header that ends a batch with an accepted fault, after which nothing can be verified.
+/// Returns the first kept header for a batch with an accepted fault. Nothing after the fault can be
+/// verified, so the headers are read without verification.
 fn unverified_end(files: &[SegmentFile], end: u64) -> io::Result<Option<Header>> {
     let (mut kept, mut bytes) = (None, 0_u64);
     for (removed, next) in files.iter().zip(files.iter().skip(1)) {

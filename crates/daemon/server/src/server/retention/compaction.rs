@@ -1,5 +1,6 @@
 //! Keeps the closed segments of all logs in the data folder small and searchable: compresses them,
-//! summarizes them, and evicts the oldest to the backup target before the disk fills.
+//! summarizes them, and evicts the oldest to the backup target before the disk fills. The [parent
+//! module](super) defines the terms.
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
@@ -24,10 +25,11 @@ use super::files::{Space, blocking};
 use super::{PAUSE_FACTOR, PAUSE_MAX, PAUSE_MIN, running};
 use crate::server::Server;
 
-/// The most segments that one round compresses or evicts, because a server that stops waits for it.
+/// The most segments that one round compresses or evicts. It is limited because a server that stops
+/// waits for the round.
 const SEGMENTS_PER_ROUND_MAX: usize = 8;
-/// The most segments without a copy that eviction skips, before it concludes that the copy is
-/// behind.
+/// The most segments that eviction skips because the archive lacks them. After that, it concludes
+/// that the archive is behind.
 const UNCOPIED_MAX: usize = 16;
 /// How long the segments of the last search stay in memory, at least.
 const SEARCH_MEMORY_TIME: Duration = Duration::from_secs(10);
@@ -58,7 +60,8 @@ struct Round {
 /// The result of an attempt to evict a segment.
 enum Eviction {
     Done,
-    /// It is not compressed, is evicted already, or has just got a new copy.
+    /// The segment is not compressed, is evicted already, or its copy in the archive has just been
+    /// replaced.
     Skipped,
     /// The backup target lacks it.
     Uncopied,
@@ -132,7 +135,8 @@ pub(super) fn may_compress(core: &Core) -> bool {
 impl Round {
     fn of(core: &Core, archive: Option<AuditArchive>) -> Self {
         let log = core.audit.folder().to_owned();
-        // The job that maintains the copies reports an unreadable registry.
+        // An unreadable registry is not reported here, because the job that maintains the copies
+        // reports it.
         let listed = Registry::read(core).unwrap_or_default().logs.into_iter();
         let copies = listed.map(|other| copy_folder(&log, &other.id));
         Self {
@@ -145,7 +149,8 @@ impl Round {
         }
     }
 
-    /// Compresses and summarizes the closed segments, newest first. One failure stops no other.
+    /// Compresses and summarizes the closed segments, newest first. A failure with one segment does
+    /// not stop the work on the others.
     fn finish_segments(&mut self, finished: &mut HashMap<PathBuf, Stamp>) -> io::Result<()> {
         let (mut earlier, mut result) = (std::mem::take(finished), Ok(()));
         for folder in &self.folders {
@@ -197,7 +202,8 @@ impl Round {
                     Ok(Eviction::Done) => self.remaining -= 1,
                     Ok(Eviction::Skipped) => {}
                     Ok(Eviction::Uncopied) if uncopied < UNCOPIED_MAX => uncopied += 1,
-                    // The copy is behind or cannot be read, which has a condition of its own.
+                    // The archive is behind or cannot be read. Another health condition reports
+                    // that.
                     Ok(Eviction::Uncopied | Eviction::Unreadable) => break,
                     Err(error) if is_transient(&error) => break,
                     Err(error) => result = Err(error),
@@ -221,7 +227,8 @@ fn evict(log: &Path, path: &Path, archive: &AuditArchive) -> io::Result<Eviction
             _ => Ok(Eviction::Done),
         },
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Eviction::Uncopied),
-        // The next round reads the new copy.
+        // The archive's copy is damaged, so replace it. The next round reads the new copy, and
+        // evicts the segment.
         Err(error) if error.kind() == ErrorKind::InvalidData => {
             tracing::warn!(%error, "replacing a copy of the audit log in the backup target");
             archive

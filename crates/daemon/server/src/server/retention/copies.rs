@@ -1,5 +1,5 @@
-//! Prunes the logs of absent and former nodes. One node decides, and commits the new start with an
-//! audit record. Every node then removes the segments from its copy.
+//! Prunes the logs of absent and former nodes. One node decides, and commits the log's new first
+//! segment with an audit record. Every node then removes the segments from its copy.
 
 use std::collections::HashMap;
 
@@ -23,7 +23,7 @@ pub(super) struct Expiry {
     /// The setting or command to name in the audit record.
     pub(super) reason: &'static str,
     pub(super) faults: Faults,
-    /// Whether it also applies to nodes that can return.
+    /// Whether the logs of absent nodes, which can return, are pruned too.
     pub(super) includes_absent: bool,
 }
 

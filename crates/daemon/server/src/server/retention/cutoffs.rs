@@ -10,7 +10,7 @@ use strongroom_core::unsealed::Core;
 
 /// How far a correct time may be ahead of a reading of the server's clocks.
 const TOLERANCE: Duration = Duration::from_secs(5 * 60);
-/// A smaller change of the lead is the jitter of reading two clocks.
+/// A smaller change of the lead (see [`Leads`]) is ignored as the jitter of reading two clocks.
 const LEAD_STEP_MIN: Duration = Duration::from_millis(500);
 const LEADS_MAX: usize = 4096;
 
@@ -65,8 +65,9 @@ impl Now {
     }
 }
 
-/// How far the trusted time was ahead of the dates of records, and since which date. Without this,
-/// a new record would expire at once after the development clock has advanced.
+/// The history of the lead, which is how far the trusted time is ahead of the system clock that
+/// dates records. Each entry has a lead, and the record date from which it applies. Without this
+/// history, a new record would expire at once after the development clock has advanced.
 #[derive(Default)]
 pub(super) struct Leads(VecDeque<(UnixMillis, Duration)>);
 

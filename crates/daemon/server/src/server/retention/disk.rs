@@ -1,5 +1,5 @@
-//! Warns before the disk of the data folder is full: when little of it is left, and when its growth
-//! would fill it.
+//! Warns before the disk of the data folder is full: when little space is left, and when the growth
+//! of its files would fill it.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,24 +15,26 @@ use strongroom_store::FREE_BYTES_RESERVE;
 
 use super::files::{self, Space, blocking};
 
-/// A disk is low when less than this fraction of it is left.
+/// A disk is low when its free space is less than its size divided by this number.
 const LOW_DIVISOR: u64 = 5;
-/// With this much left, only growth makes a disk low.
+/// A disk with this much free space is never low, whatever its size. Only its growth can cause a
+/// warning.
 const PLENTY_BYTES: u64 = 10 << 30;
 /// Segments are evicted while the free space is below this many halves of the threshold for a low
 /// disk.
 const SHORT_HALVES: u64 = 3;
-/// During a warning, this fraction of the room is ignored, so that it does not flap at a threshold.
+/// During a warning, the free space counts as smaller by one part in this many, so that the warning
+/// does not flap at a threshold.
 const HYSTERESIS_DIVISOR: u64 = 5;
 
 /// How often the growth is measured.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(60);
-/// One sample an hour is kept, for a week. Growth counts from the oldest.
+/// One sample an hour is kept, for a week. Growth is measured from the oldest sample.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 const SAMPLES_MAX: usize = 7 * 24;
-/// The least time over which the growth of the audit log counts.
+/// The growth of the audit log is projected only after it has been observed for this long.
 const LOG_WINDOW_MIN: Duration = Duration::from_secs(5 * 60);
-/// The same for other files, which come and go in bursts.
+/// The same minimum for other files. It is longer because they come and go in bursts.
 const OTHER_WINDOW_MIN: Duration = Duration::from_secs(24 * 60 * 60);
 /// Growth is projected over at most this multiple of the time for which it was observed.
 const PROJECTION_FACTOR: u32 = 30;
@@ -195,7 +197,8 @@ fn time_until_full(
     if growth_within(horizon) <= counted_room {
         return None;
     }
-    // Because of the hysteresis, the date of a continuing warning can lie beyond the horizon.
+    // Because of the hysteresis, the date of a continuing warning can lie beyond the horizon, so
+    // the search covers twice that time.
     let mut hours = (0..)
         .map(|hour| SAMPLE_INTERVAL * hour)
         .take_while(|time| *time <= horizon * 2);

@@ -1,10 +1,10 @@
-//! Reports the evicted segments that the backup target lacks, and gives up those that are lost
-//! (docs/design/audit.md). It covers all logs in the data folder, even on a server that uploads
-//! none.
+//! Reports the [evicted](super) segments that the backup target lacks, and gives up the segments
+//! that are lost (docs/design/audit.md). It covers all logs in the data folder, even on a server
+//! that uploads none.
 //!
 //! INVARIANT: only a comparison with the target clears the report. With a new target, the report is
-//! active from the start, because an operator takes its absence as permission to delete the former
-//! target.
+//! active from the start, because an operator takes the absence of the report as permission to
+//! delete the former target.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -24,7 +24,7 @@ use crate::server::Server;
 
 /// The pause between two comparisons while the target has all evicted segments.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// How long an operator waits for the present and the former targets.
+/// How long an operator's command waits for the search of the present and the former targets.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The worker that compares the evicted segments with the target.
@@ -43,7 +43,7 @@ impl Worker for EvictedWatch {
             Err(error) => Err(error),
         };
         if let Err(error) = &compared {
-            // A target that fails has conditions of its own.
+            // This is only logged, because other health conditions report a target that fails.
             tracing::debug!(%error, "cannot look for the evicted audit segments in the backup target");
         }
         let lacks_evicted = server.retention.lacks_evicted();
@@ -82,7 +82,8 @@ impl Server {
                 format!("{failure}; check `strongroom status`, and try again")
             })?;
             let segments = segments.to_vec();
-            // A removal that a power failure undoes is reported again.
+            // The removals are not synced. If a power failure undoes one, the segment is reported
+            // again.
             let removed = blocking(move || segments.iter().try_for_each(remove)).await;
             removed.map_err(|error| format!("{error}; check the disk, and try again"))?;
             let other = registry.get(log).filter(|_| log != self.audit.id());
@@ -115,7 +116,8 @@ impl Server {
         ))
     }
 
-    /// Replaces damaged copies, unless this server may be a copy. The next comparison verifies them.
+    /// Replaces the archive's damaged copies from a former target, unless this server may be a copy
+    /// of another server. The next comparison verifies the replacements.
     async fn mend_evicted(&self, archive: &AuditArchive, lacking: Vec<Evicted>) -> io::Result<()> {
         let may_write = self
             .answering()
@@ -129,12 +131,12 @@ impl Server {
     }
 
     /// Returns and reports the evicted segments that the archive lacks. An error leaves the report
-    /// as it is.
+    /// unchanged.
     async fn check_evicted(&self, archive: &AuditArchive) -> io::Result<Vec<Evicted>> {
         let folder = self.audit.folder().to_owned();
         let lacking = archive.run(move |archive| archive.lacking(&Evicted::list(&folder)?));
         let mut lacking = lacking.await?;
-        // Pruning may have overtaken the comparison.
+        // Segments that were pruned during the comparison do not count as lacking.
         let registry = self.registry();
         lacking.retain(|Evicted { id, .. }| {
             let listed = registry.get(id.log);
@@ -153,8 +155,9 @@ impl Server {
     }
 }
 
-/// Returns whether the report is active when the server whose log is in `folder` starts. It does
-/// not access the target, and reads the segments only if the target was not known to be complete.
+/// Returns whether the report of lacking segments must be active when the server whose log is in
+/// `folder` starts. It does not access the target, and reads the segments only if the target was
+/// not known to be complete.
 pub(super) fn is_in_doubt(archive: &AuditArchive, folder: &Path) -> bool {
     !archive.was_complete() && !Evicted::list(folder).is_ok_and(|evicted| evicted.is_empty())
 }

@@ -17,7 +17,7 @@ use strongroom_service_cloudtrail::history::index::summary_path;
 pub(super) struct SegmentFile {
     pub(super) number: u64,
     pub(super) path: PathBuf,
-    /// The length of its file, or the length that an evicted one had.
+    /// The length of its file, or for an evicted segment, the length that its file had before.
     pub(super) length: u64,
     pub(super) is_evicted: bool,
 }
@@ -41,7 +41,7 @@ impl SegmentFile {
         header.map_err(|error| at(&self.path, &error))
     }
 
-    /// Returns its header, and the link of its last intact frame.
+    /// Returns its header, and the link (the value of the hash chain) of its last intact frame.
     pub(super) fn ends(&self) -> io::Result<Option<(Header, Link)>> {
         self.read(|segment| {
             let (mut header, mut link) = (None, None);
@@ -58,10 +58,11 @@ impl SegmentFile {
         })
     }
 
-    /// Removes it durably. Otherwise a power failure could undo the removal but keep a later one,
-    /// and leave a gap in the chain.
+    /// Removes it durably. Otherwise a power failure could undo the removal but keep a later
+    /// removal, and leave a gap in the chain.
     pub(super) fn remove(&self, folder: &File) -> io::Result<()> {
-        // There may be no summary, and the indexer removes one that stays.
+        // The error is ignored: there may be no summary, and the indexer removes a summary that is
+        // left behind.
         let _ = fs::remove_file(summary_path(&self.path));
         fs::remove_file(&self.path).map_err(|error| at(&self.path, &error))?;
         // INVARIANT: a failed sync is never retried.
@@ -91,7 +92,8 @@ impl Space {
     }
 }
 
-/// Locks the folder `log` for a removal, unless someone holds its segments.
+/// Locks the folder `log` for a removal. Returns `None` if it is already locked, as by a backup
+/// that reads the segments.
 pub(super) fn try_lock(log: &Path) -> io::Result<Option<File>> {
     let folder = File::open(log).map_err(|error| at(log, &error))?;
     match folder.try_lock() {

@@ -29,11 +29,12 @@ const END_CHECK: &str = "the file chain-end";
 const CHAIN_CHECK: &str = "the check for missing audit segments";
 
 impl Server {
-    /// Ends the reports of lost records. Returns the node and the cause of each gap. A log that is
-    /// this server's own has no node.
+    /// Ends the reports of lost records. Returns the node and the cause of each gap. The node is
+    /// empty for this server's own log.
     ///
-    /// Evicted segments are given up only with `gives_up_lost`, because an unmounted target looks
-    /// like a loss. If any remain lacking, it fails after it has accepted the other gaps.
+    /// Evicted segments that no backup target has are given up only with `gives_up_lost`, because
+    /// an unmounted target looks like a loss. If the target still lacks any, this fails after it
+    /// has accepted the other gaps.
     pub async fn accept_audit_gaps(
         &self,
         gives_up_lost: bool,
@@ -101,7 +102,8 @@ impl Server {
     /// Reports the breaks in the chain that no operator has accepted.
     pub(super) async fn check_closed_segments(&self, pruner: &mut Pruner) {
         let finding = match self.find_breaks(pruner).await {
-            // A lost end breaks the chain too, and has a finding of its own.
+            // A log whose newest records were removed has a break in its chain too, but that has a
+            // finding of its own.
             _ if self.audit_status().has_lost_end => None,
             Ok((_, open)) => open.first().map(|newest| {
                 Condition::AuditGap.found(
@@ -112,7 +114,7 @@ impl Server {
                     ),
                 )
             }),
-            // The next check of the open segment creates the folder again.
+            // The audit folder is missing. The next check of the open segment creates it again.
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => Some(job_failure(CHAIN_CHECK, error)),
         };
@@ -129,7 +131,9 @@ impl Server {
         .await
     }
 
-    /// Accepts the gaps that no replacement of the log will list, and returns their causes.
+    /// Accepts the gaps in this server's own log, and returns their causes. A lost end is accepted
+    /// here only on a standby: any other server replaces its log, and the replacement lists that
+    /// gap.
     async fn accept_own_gaps(&self) -> Result<Vec<String>, Failure> {
         let unusable = |error: io::Error| Cause::Log(error.kind());
         let mut pruner = self.retention.pruner.lock().await;
@@ -190,7 +194,8 @@ impl Server {
         let (has_left, noted) = noted.await.unwrap_or_else(|error| (false, Err(error)));
         let failure = noted.err().map(|error| job_failure(END_CHECK, error));
         self.checks.post(END_CHECK, failure);
-        // The public keys may be gone with the folder.
+        // The open segment was removed, renamed, shortened or replaced. The whole folder may be
+        // gone, so write the log's public keys again.
         if has_left
             && let Some(core) = self.answering()
             && let Err(failure) =

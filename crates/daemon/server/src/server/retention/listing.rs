@@ -11,15 +11,17 @@ use strongroom_core::storage::records::standbys::ServingStandby;
 use strongroom_core::unsealed::Core;
 use strongroom_service_cloudtrail::copies::registry::{Coverage, Log, Registry, SINGLE_NAME};
 
-/// A superseded server can still copy its last records for this long. Unless this server is on hold,
-/// anything later comes from one that runs beside it, and must not reach its deliveries.
+/// How long a former log is followed after it has ended. A superseded server can still copy its
+/// last records during this time. Later records come from a server that runs beside this one, and
+/// must not reach this server's deliveries. A server on hold follows the log without this limit.
 const FOLLOWING_TIME: Duration = Duration::from_secs(2 * 60);
 
 /// Decides which former logs may still grow.
 #[derive(Clone, Copy)]
 pub(super) struct Time {
     pub(super) now: UnixMillis,
-    /// A server on hold has not yet replaced its original.
+    /// Whether this server is on hold. If so, it has not yet replaced its original, whose log may
+    /// still grow.
     pub(super) is_on_hold: bool,
 }
 
@@ -35,7 +37,8 @@ pub(super) struct Listing<'l> {
 }
 
 impl Listing<'_> {
-    /// Lists the log `id` as `state` describes it. `is_reached` says whether the copy has all of that.
+    /// Adds the log `id` to the registry, or updates it, as `state` describes it. `is_reached` says
+    /// whether the local copy has everything up to that state.
     pub(super) fn enter(
         &self,
         registry: &mut Registry,
@@ -70,7 +73,9 @@ impl Listing<'_> {
             }
             return;
         }
-        // The log of a node that was removed, or one that was replaced for lost records, keeps its gap.
+        // Decide whether the log's writer was lost, so that the archive determines where the log
+        // ends. That does not apply to the log of a removed node, or to a log that was replaced
+        // because it lost records: these keep their gaps.
         let is_lost = match log.copied_until {
             Some(_) => self.time.follows(log),
             None => {
@@ -82,7 +87,8 @@ impl Listing<'_> {
         };
         if is_lost {
             if log.copied_until.is_none() || self.time.is_on_hold {
-                // The clock of a new machine can be far behind, which would make the log expire.
+                // The end is never dated before the log's last state. The clock of a new machine
+                // can be far behind, and an end with its date would make the log expire.
                 log.ended = Some(log.ended.unwrap_or(self.time.now.into()).max(state.time));
             }
             (log.coverage, log.copied_until) = (Coverage::Copied, Some(state.time));

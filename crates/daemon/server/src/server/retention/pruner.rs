@@ -1,7 +1,7 @@
 //! Removes the oldest segments of the audit log.
 //!
-//! INVARIANT: a segment is removed only after a statement that covers it is signed and durable, and
-//! after all older segments. So the log verifies whenever the process is killed.
+//! INVARIANT: a segment is removed only after a [statement](super) that covers it is signed and
+//! durable, and after all older segments. So the log verifies whenever the process is killed.
 
 use std::fs::File;
 use std::io;
@@ -28,7 +28,7 @@ use super::stating;
 use super::survey::Survey;
 use crate::server::Server;
 
-/// How often pruning asks for the lock that a backup holds: for five seconds in all.
+/// How many times pruning tries to take the lock that a backup holds, for five seconds in all.
 const LOCK_ATTEMPTS_MAX: usize = 100;
 const LOCK_PAUSE: Duration = Duration::from_millis(50);
 
@@ -53,9 +53,11 @@ pub(super) struct Pruner {
     survey: Survey,
     leads: Leads,
     copies: CopyPruner,
-    /// The header with which the log began when it was last checked, and whether that is explained.
+    /// The header with which the log began when it was last checked, and whether a statement
+    /// explains that start.
     start: Option<(Header, bool)>,
-    /// The first kept header of the last statement. A removal that keeps failing needs no other.
+    /// The first kept header of the last statement. If the removal keeps failing, its retries need
+    /// no new statement.
     stated: Option<Header>,
     /// The breaks after the start of the log, when it was last checked.
     inner_breaks: Vec<Break>,
@@ -116,8 +118,8 @@ impl Pruner {
         pruned
     }
 
-    /// Removes what exceeds the server's retention. A wait is an error only once the log exceeds
-    /// the retention by more than a segment.
+    /// Removes what exceeds the server's retention. An obstacle that is only a delay, and no
+    /// failure, is returned only once the log exceeds the retention by more than a segment.
     pub(super) async fn apply_retention(
         &mut self,
         server: &Server,
@@ -130,7 +132,8 @@ impl Pruner {
             return Ok(());
         };
         if let Some(lead) = retention.max_age.and(self.leads.growth(now)) {
-            // The records on either side of the jump differ in age.
+            // The trusted time has jumped ahead, so the records before the jump are much older than
+            // those after it. A new segment lets them expire separately.
             server.audit.begin_segment();
             self.leads.push(server.env.clock.now(), lead);
         }
@@ -180,8 +183,8 @@ impl Pruner {
         Ok(())
     }
 
-    /// Lets the copies of this log follow its pruning. The leader also applies the retention to the
-    /// logs that no present node prunes.
+    /// Announces the start of this log in the registry, so that other nodes prune their copies of
+    /// it. The leader also applies the retention to the logs that no present node prunes.
     pub(super) async fn apply_to_copies(&mut self, server: &Server) -> Result<(), Obstacle> {
         let Some(core) = server.core().filter(|core| is_writable(core)) else {
             return Ok(());
@@ -203,7 +206,8 @@ impl Pruner {
         let by_age = retention
             .max_age
             .map(|age| now.cutoff_for(age, &self.leads));
-        // A former node's log no longer grows, so it is kept as far back as this one fits.
+        // A former node's log no longer grows, so it would never reach `max_bytes`. Once that limit
+        // prunes this server's log, former logs are pruned to the date of its oldest record.
         let is_pruned = files.first().is_some_and(|file| file.number > 1);
         let mut by_size = None;
         if is_pruned && count_surplus(&files, retention.max_bytes.map(|max| max - max / 4)) > 0 {
@@ -228,13 +232,14 @@ impl Pruner {
     }
 
     /// Returns the breaks in the log that pruning has not caused, newest first. Only an unsealed
-    /// server can judge the start of the log, because the store has the keys for its statement.
+    /// server can judge the start of the log, because the store has the keys that verify the
+    /// statement about that start.
     pub(super) async fn unexplained_breaks(&mut self, server: &Server) -> io::Result<Vec<Break>> {
         let log = server.audit.folder().to_owned();
         let mut found = blocking(move || breaks(&segments(&log)?)).await?;
         let start = found.pop_if(|oldest| oldest.earlier_end.is_none());
         if found != self.inner_breaks {
-            // The segment with the statement may have gone, or returned.
+            // Check the start again: the segment with its statement may have gone, or returned.
             self.start = None;
             self.inner_breaks.clone_from(&found);
         }
@@ -326,7 +331,8 @@ impl Pruner {
             self.state(server, &batch, request.reason, fault).await?;
             let (removed, kept) = rest.split_at(batch.segments);
             self.remove(folder, removed, &batch, pruned).await?;
-            // The next pruning on a full disk needs the reserve.
+            // Restore the log's reserved disk space now, because the next pruning on a full disk
+            // needs it.
             server.audit.retake_reserve();
             rest = kept;
         }
@@ -444,7 +450,7 @@ fn count_surplus(files: &[SegmentFile], max_bytes: Option<u64>) -> usize {
 }
 
 async fn first_undelivered(server: &Server, end: u64) -> Result<Option<(u64, Consumer)>, Obstacle> {
-    // A standby delivers nothing, so its log would grow for good.
+    // A standby delivers nothing. If its pruning waited for deliveries, its log would grow forever.
     if server.standby_reads().is_some() && server.is_standby() {
         return Ok(None);
     }
@@ -481,13 +487,15 @@ async fn find_statement(
             }
             Ok(false)
         };
-        // Only an interrupted pruning names a later header.
+        // A statement normally names `first`. Only after an interrupted pruning does it name a
+        // later header.
         Ok(is_named(&[first])? || is_named(&linked_headers(&files, first)?)?)
     });
     Ok(found.await?)
 }
 
-/// Returns the headers to which the chain leads from `first`. Anyone could have added the others.
+/// Returns the segment headers to which the hash chain leads from `first`. The other headers are
+/// not trusted, because anyone could have added them.
 fn linked_headers(files: &[SegmentFile], first: Header) -> io::Result<Vec<Header>> {
     let (mut headers, mut link) = (Vec::new(), first.previous);
     for file in files {
@@ -503,7 +511,8 @@ fn linked_headers(files: &[SegmentFile], first: Header) -> io::Result<Vec<Header
     Ok(headers)
 }
 
-/// Returns the public keys from the store. Anyone who can alter the log can alter those beside it.
+/// Returns the public keys of checkpoints from the store. The key files beside the log are not
+/// used, because anyone who can alter the log can alter them too.
 pub(super) fn checkpoint_keys(server: &Server) -> Result<Keys, Obstacle> {
     let core = server.answering().ok_or(Obstacle::Sealed)?;
     let keys = core.records.list_audit_keys()?.into_iter();

@@ -1,5 +1,5 @@
 //! Writes to the audit log on behalf of pruning, even on a full disk. It begins a new segment, and
-//! writes a statement with a checkpoint in the same segment.
+//! writes a [statement](super) with a checkpoint in the same segment.
 
 use std::time::Duration;
 
@@ -13,9 +13,10 @@ use strongroom_core::failure::Failure;
 use super::files::{self, SegmentFile};
 use super::obstacle::Obstacle;
 
-/// An attempt fails if the segment ends before the checkpoint.
+/// The number of attempts to write a statement. An attempt fails if the segment ends between the
+/// statement and its checkpoint.
 const ATTEMPTS_MAX: usize = 3;
-/// How often to poll for the checkpoint: for ten seconds in all.
+/// How many times to poll for the checkpoint, for ten seconds in all.
 const POLLS_MAX: usize = 2000;
 const POLL_PAUSE: Duration = Duration::from_millis(5);
 

@@ -24,7 +24,8 @@ impl Survey {
     ) -> io::Result<usize> {
         let mut count = 0;
         for (index, file) in files.iter().enumerate() {
-            // A segment only grows, so it need not be read again while it is current.
+            // A segment only gains newer records, so if its known summary has not expired, it need
+            // not be read again.
             let known = self.0.get(&file.number).map(|(_, known)| known.age(cutoff));
             if known == Some(Age::Current) {
                 break;
@@ -34,7 +35,8 @@ impl Survey {
             match summary.age(cutoff) {
                 Age::Current => break,
                 Age::Expired => count = index + 1,
-                // A crash can leave a segment without a header, with which the log cannot begin.
+                // A crash can leave a segment without a header. The log cannot begin with such a
+                // segment, so it is removed with the expired segments before it.
                 Age::Undated if summary.records == 0 && is_next_and_closed => count = index + 1,
                 Age::Undated => {}
             }

@@ -94,7 +94,7 @@ fn growth_is_reported_long_before_it_fills_the_disk() {
         (50 * MIB, 20 * MIB, all, None),
         (4 * GIB, 0, all, Some(1)),
         (GIB, 0, all, Some(4)),
-        // The disk is full after 1,024 hours, which is 720 after this.
+        // The disk is full after 1,024 hours, and the warning comes 720 hours earlier.
         (100 * MIB, 0, all, Some(305)),
         (0, GIB, all, Some(24)),
         (GIB, 0, by_size(50 * GIB), None),
