@@ -1,5 +1,5 @@
 //! The lifecycle of the server. It opens the data folder, keeps a key process running, and has the
-//! records open only while the domain is unsealed.
+//! records open only while the domain is unsealed. The open records are a [`Core`].
 
 mod backup_host;
 mod cluster_status;
@@ -106,7 +106,8 @@ const PREVIOUS_WAIT: Duration = Duration::from_millis(5);
 /// The time limit for storing key usage at shutdown. The systemd unit and the Helm chart allow 90
 /// seconds for the whole shutdown.
 const STOP_FLUSH_TIME_MAX: Duration = Duration::from_secs(60);
-/// The same limit for sealing and for the removal of a node, where an operator is waiting.
+/// The time limit for storing key usage when the server is sealed or a node is removed. It is
+/// shorter because an operator is waiting.
 const URGENT_FLUSH_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// The options of [`Server::start`].
@@ -227,7 +228,8 @@ pub enum StartError {
         "the journal has brought another hsm.seal; run `strongroom unseal` with one of its passphrases or shares"
     )]
     SealReplaced,
-    /// A seal hold began while the server was being unsealed.
+    /// A seal hold, which blocks auto-unseal until a person unseals, began while the server was
+    /// being unsealed.
     #[error("the server was sealed again in the meantime; see `strongroom status`")]
     Held,
     /// A TPM or token was used during a seal hold.
@@ -297,7 +299,8 @@ pub struct Server {
     open: ArcSwapOption<Core>,
     /// The most recently opened records. The reference expires once nothing uses them.
     previous: std::sync::Mutex<Weak<Core>>,
-    /// Held while the domain is unsealed or changed, and while the key process is replaced.
+    /// Held during an unsealing, during a change of the domain, and while the key process is
+    /// replaced.
     changing: Mutex<()>,
     /// Set once shutdown has written everything. From then on, a key process that exits is not
     /// restarted.
@@ -515,8 +518,8 @@ impl Server {
         }
     }
 
-    /// Waits briefly while the records are being opened or closed, and returns whether that has ended.
-    /// A catch-up can take minutes.
+    /// Waits briefly while the records are being opened or closed, and returns whether that has
+    /// finished. Opening can take minutes if the store must catch up with the journal.
     pub async fn is_settled(&self) -> bool {
         tokio::time::timeout(OPENING_WAIT_MAX, self.changing.lock())
             .await
@@ -593,7 +596,8 @@ impl Server {
         self.key_process.current().ok_or(CallError::Lost)
     }
 
-    /// Returns the content of `hsm.seal`, which stays current while the guard lives.
+    /// Returns a guard, and the content of `hsm.seal`. The file does not change while the guard
+    /// lives.
     pub async fn hold_seal(&self) -> Result<(impl Send, Vec<u8>), DomainError> {
         let unchanging = self.changing.lock().await;
         let seal = (self.folder).read_file(domain::SEAL_FILE, domain::SEAL_BYTES_MAX)?;
@@ -615,8 +619,8 @@ impl Server {
             .unwrap_or(Err(DomainError::KeyProcess(CallError::Lost)))
     }
 
-    /// Retires an epoch; see [`domain::retire`]. The work continues even if the caller is
-    /// cancelled.
+    /// Retires an epoch, which is one generation of the domain key; see [`domain::retire`]. The
+    /// work continues even if the caller is cancelled.
     pub async fn retire_epoch(self: &Arc<Self>, epoch: u32) -> Result<(), DomainError> {
         let server = Arc::clone(self);
         let retiring = strongroom_workers::spawn(operator::inherit(async move {
@@ -656,7 +660,8 @@ impl Server {
                 "cannot store all pending records; audit records follow at the next start, but recent usage may be lost"
             );
         } else if self.is_held() {
-            // A sealing may still be storing them, and must finish before the process exits.
+            // A sealing may still be storing the pending records, and must finish before the
+            // process exits.
             drop(tokio::time::timeout(STOP_FLUSH_TIME_MAX, self.changing.lock()).await);
         }
         if let Some(core) = self.core() {
@@ -705,8 +710,9 @@ impl Server {
                 .map_err(key_process_failed)?;
             warn_without_secret_memory("the key process", &status);
         }
-        // The key process must not be replaced while the records are being opened or accepted with
-        // the old one. They would be open, but not anchored with the new process.
+        // The key process must not be replaced while the records are being opened, or a rollback is
+        // being accepted, with the old process. The records would end up open, although the new
+        // process has not compared the store with its anchor.
         let _changing = self.changing.lock().await;
         if self.core().is_some() {
             self.attach_again(&client).await?;
@@ -781,8 +787,8 @@ impl Server {
         }
     }
 
-    /// Anchors the open store with a new key process, before any call reaches that process. Seals
-    /// the server if the store does not match.
+    /// Has a new key process compare the open store with its anchor, before any call reaches that
+    /// process. Seals the server if the store does not match.
     async fn attach_again(&self, client: &Client) -> Result<(), StartError> {
         match self.attach(client).await {
             Err(StartError::Anchor(AnchorError::Mismatch(_))) => {
@@ -793,7 +799,8 @@ impl Server {
         }
     }
 
-    /// Anchors the store, and records any mismatch.
+    /// Compares the store with its anchor and, if they match, lets the key process sign the store's
+    /// commits. Records any mismatch.
     async fn attach(&self, client: &Client) -> Result<(), StartError> {
         let attached = self.store_anchor.attach(client).await;
         self.mismatch.store(match &attached {
@@ -848,7 +855,8 @@ impl Server {
                 if let Err(failure) = core.records.store_pending_end().await {
                     tracing::warn!(%failure, "cannot store where the last run ended; the next change does");
                 }
-                // Services create keys while they prepare, for which the journal's writer must run.
+                // Services create keys while they prepare, which needs the journal's writer. The
+                // records are not yet published, so the writer finds them through `previous`.
                 *self.previous() = Arc::downgrade(&core);
                 self.prepare(&core, opening.is_compared).await?;
             }
@@ -878,7 +886,8 @@ impl Server {
         if let Err(failure) = core.records.initialize_version().await {
             tracing::warn!(%failure, "cannot initialize the stored version; see `strongroom status`");
         }
-        // The marker file keeps the server on hold meanwhile, and the timers retry.
+        // If the hold of a restored server cannot be stored, its marker file keeps the server on
+        // hold until the timers have retried.
         if let Err(failure) = core.store_hold(server_events::put_hold).await {
             tracing::warn!(%failure, "cannot record the restore hold; retrying");
         }
@@ -913,7 +922,8 @@ impl Server {
         if self.runs_jobs {
             self.start_jobs(&core, log).await;
         }
-        // The HSMs of a node stop with their leases instead.
+        // A single server whose store is behind its journal starts no HSMs. A node needs no such
+        // check, because its HSMs stop when their leases end.
         let is_behind = !self.is_node() && core.records.is(Restriction::Behind);
         if let Some(hosting) = self.hosting.as_ref().filter(|_| !is_behind) {
             let standby = self.standby_hsms.take_all();
@@ -924,7 +934,8 @@ impl Server {
         self.share_status(&core);
         *self.previous() = Arc::downgrade(&core);
         self.open.store(Some(Arc::clone(&core)));
-        // The calls that a promoted standby has begun still finish.
+        // After a promotion, the standby's records are released without being cut off, so the calls
+        // that have begun on them still finish.
         if let Some(reads) = self.role.reads.swap(None)
             && let Some(uses) = self.backups.save_uses(reads).await
         {

@@ -1,4 +1,5 @@
-//! The steps of a takeover that open, close or seal the server.
+//! The steps that open, close or seal the server during a takeover, in which it becomes the writer
+//! of its backup journal (docs/design/takeover.md).
 
 use std::sync::Arc;
 
@@ -88,7 +89,7 @@ impl Host for Server {
 
 impl Server {
     /// Loads the `hsm.seal` from the journal into the key process. If the slot that unsealed the
-    /// process was removed, it restarts and must be unsealed with another slot.
+    /// process was removed, the process restarts and must be unsealed with another slot.
     pub(super) async fn load_new_seal(&self) -> Result<(), StartError> {
         if let Err(error) = distribution::load(&self.key_process, &self.folder).await {
             tracing::warn!(%error, "cannot open the new hsm.seal; the server must be unsealed again");
@@ -109,11 +110,13 @@ impl Server {
         if let Err(failure) = settle_within(&core, URGENT_FLUSH_TIME_MAX).await {
             tracing::warn!(%failure, "cannot store all pending records before the store is replaced");
         }
-        // The key that signs this log may not be among the new records.
+        // Sign the audit log now, because its signing key may not be among the records that replace
+        // these.
         let _unsigned = self.audit.settle().await;
         drop(core);
         self.close_records();
-        // Every call has a time limit, and a failure here would leave the server closed.
+        // Wait as long as it takes, because giving up would leave the server closed. Every call has
+        // a time limit, so the wait ends.
         while self.wait_for_previous().await.is_err() {
             tracing::warn!("waiting for running calls before the store is replaced");
         }

@@ -1,5 +1,5 @@
-//! Gathers the status of every node and standby for DescribeClusterStatus. Each describes itself, so
-//! the result does not depend on the node that is asked.
+//! Gathers the status of every node and standby for DescribeClusterStatus. Each server describes
+//! itself, so the result does not depend on the node that is asked.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Overwrites and removes files. It needs no key, and no free space unless the file system copies
-//! on write. It never writes through a link, which may lead to the only other copy.
+//! on write. It never writes through a link, because the linked file may be the only other copy.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind, Read};
@@ -10,8 +10,8 @@ use rustix::fs::{Mode, OFlags};
 use strongroom_base::hex;
 use strongroom_store::folder_of;
 
-/// The prefix of the file that holds this machine's part of a destroyable slot's secret. No backup,
-/// journal or other node has that file.
+/// The prefix of the file that holds this machine's part of the secret of a destroyable slot, which
+/// is a slot that a tamper alarm destroys. No backup, journal or other node has that file.
 pub const SLOT_KEY_PREFIX: &str = "slot-key-";
 
 /// Returns the name of the slot key file with this ID.
@@ -36,7 +36,7 @@ pub fn is_link(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|found| is_shared(&found))
 }
 
-/// Overwrites and removes `files`, in order. One that cannot be overwritten, such as a link, is
+/// Overwrites and removes `files`, in order. A file that cannot be overwritten, such as a link, is
 /// still removed.
 ///
 /// # Errors

@@ -17,10 +17,11 @@ use crate::server::notices::LoadedFiles;
 /// How often a separate gateway connects to the server.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The most stores of one server's gateways that are remembered.
+/// The maximum number of object stores that are remembered for the gateways of this server.
 const STORES_MAX: usize = 64;
 
-/// A separate gateway sends this with each heartbeat while its files need an operator.
+/// A separate gateway sends this with each heartbeat while a file that it has loaded needs an
+/// operator's attention.
 impl Message for LoadedFiles {
     const PATH: &'static str = "/strongroom/s3/loaded-files";
     type Reply = ();
@@ -63,7 +64,7 @@ pub enum GatewayState {
     NotConfigured,
     /// A separate gateway is expected, but has not connected recently.
     Disconnected,
-    /// The child starts with the first request.
+    /// The gateway is a child process, which starts with the first request.
     Idle,
     /// The gateway is running.
     Serving,
@@ -148,7 +149,8 @@ impl GatewayHealth {
     /// Returns the stores of the separate gateways that are running.
     pub fn locations(&self) -> Vec<StoreLocation> {
         let locations = self.observed().locations.clone();
-        // After a restore, a gateway has another folder at the path of one that has only just stopped.
+        // After a restore, a new gateway reports a folder with a new ID at the path of a gateway
+        // that has only just stopped. The stopped gateway's folder is then omitted.
         let is_replaced = |location: &StoreLocation, last: Instant| {
             let mut others = locations.iter();
             others.any(|(other, (first, _))| *first > last && other.path() == location.path())

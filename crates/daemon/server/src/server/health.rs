@@ -57,7 +57,8 @@ impl Server {
             .get_or_insert_with(|| HealthSource(Box::new(collect)));
     }
 
-    /// Collects the findings. If `account` is given, those of other accounts may be incomplete.
+    /// Collects the findings. If `account` is given, the findings of other accounts may be
+    /// incomplete.
     fn health_for(&self, account: Option<AccountId>) -> Vec<Finding> {
         let mut findings = self.checks.findings();
         match self.core() {
@@ -70,7 +71,8 @@ impl Server {
                 if let Some(reads) = self.standby_reads() {
                     findings.extend(reads.records.check_damage());
                     findings.extend(reads.health.findings());
-                    // The other services report on work that only the main site does.
+                    // Only STS is checked. The other services report on work that only the main
+                    // site does.
                     let logins = (strongroom_service_iam::sts::DEFINITION.health)(&reads, account);
                     findings.extend(logins.into_iter().flatten());
                 }
@@ -153,7 +155,8 @@ pub fn watch(server: Arc<Server>) -> BoxFuture<'static, ()> {
             let unsigned = signing.observe(status.as_ref(), now);
             server.checks.post("audit signatures", unsigned);
             if server.audit_status().needs_segment {
-                // The log itself tries again only when its next segment is due.
+                // Retry a segment that could not be started. The audit log itself would try again
+                // only when its next segment is due.
                 let audit = Arc::clone(&server.audit);
                 let _ = strongroom_workers::spawn_blocking(move || audit.begin_segment()).await;
             }

@@ -13,7 +13,7 @@ use super::{Server, Unsealing};
 
 /// The root certificate of all HSMs.
 const ROOT_FILE: &str = "hsm-root.crt";
-/// The certificate has about 600 bytes.
+/// The size limit for reading [`ROOT_FILE`]. The certificate has about 600 bytes.
 const ROOT_BYTES_MAX: u64 = 16 * 1024;
 
 impl Server {
@@ -78,7 +78,8 @@ impl HostContext for Server {
     }
 
     fn store_root_certificate(&self, certificate: &[u8]) -> io::Result<()> {
-        // Each HSM issues this certificate again, and only the signature differs.
+        // Keep an existing file. Each HSM issues this certificate again, and only the signature
+        // differs.
         if self.folder.read_file(ROOT_FILE, ROOT_BYTES_MAX)?.is_some() {
             return Ok(());
         }

@@ -1,5 +1,6 @@
 //! The store of the records that change too often for etcd or a journal: metrics, deferred last
-//! uses, and a node's position in the syslog stream. It is sealed, but not anchored.
+//! uses, and a node's position in the syslog stream. It is encrypted like the main store, but no
+//! anchor protects it from a rollback.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -43,12 +44,13 @@ pub fn plan_move_of_samples(data: &Path) -> io::Result<()> {
 pub(super) fn open_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> {
     let path = parts.folder.path().join(LOCAL_FOLDER);
     let is_wanted = parts.node.is_some() || parts.settings.journal.is_some();
-    // Any other folder of that name in a single server's data folder is not ours.
+    // A single server without a journal opens the folder only if it already is a local store. Any
+    // other folder of that name is not ours.
     if !is_wanted && Folder::check(&path, Kind::Server).is_err() {
         return Ok(None);
     }
     let failed = |error: &dyn std::fmt::Display| {
-        // The error's own remedy is meant for the main store.
+        // Cut off the error's own remedy, a restore, which is meant for the main store.
         let error = error.to_string();
         let (cause, _) = error.split_once("; restore").unwrap_or((&error, ""));
         io::Error::other(format!(
@@ -62,7 +64,8 @@ pub(super) fn open_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> 
             Sqlite::open(&folder, SqliteOptions::default()).map_err(|error| failed(&error))
         });
     match opened {
-        // A single server must also start on a full disk.
+        // A single server continues without its local store, because it must also start on a full
+        // disk.
         Err(error) if parts.node.is_none() => {
             tracing::warn!(%error, "metrics go to the main store until the next start");
             Ok(None)

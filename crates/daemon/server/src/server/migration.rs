@@ -1,7 +1,7 @@
 //! Brings a store from before version 0.7.0 to stored version 4 (docs/design/versions.md).
 //!
 //! Each repair can be repeated, and leaves a store that the earlier program still reads. Only the
-//! last commit raises the version, so the next attempt completes one that was interrupted.
+//! last commit raises the version, so the next attempt completes a migration that was interrupted.
 
 pub(super) mod last_uses;
 
@@ -28,7 +28,7 @@ use crate::services::CATALOG;
 
 /// The backup in the data folder that precedes the migration.
 pub const BACKUP_FILE: &str = "before-migration.backup";
-/// Holds the SHA-256 digest of the `hsm.seal` in that backup.
+/// The file that holds the SHA-256 digest of the `hsm.seal` in [`BACKUP_FILE`].
 const DIGEST_FILE: &str = "before-migration.seal-digest";
 const PAUSE: Duration = Duration::from_millis(250);
 const RETRY: Next = Next::Retry {
@@ -80,7 +80,7 @@ impl Server {
     /// Waits briefly for the store to be migrated.
     ///
     /// # Errors
-    /// The reason why it is not, with the remedy.
+    /// The reason why the store is not migrated, with the remedy.
     pub async fn wait_for_migration(&self) -> Result<(), String> {
         let deadline = tokio::time::Instant::now() + WAIT_MAX;
         while let Some(core) = self.core().filter(|core| is_due(core)) {
@@ -93,8 +93,8 @@ impl Server {
         Ok(())
     }
 
-    /// Migrates the store if that is due, and returns the step after this attempt. The store must
-    /// have been compared with its journal.
+    /// Migrates the store if that is due, and returns when to try again. The store must have been
+    /// compared with its journal.
     pub(super) async fn migrate(&self, core: &Core) -> Next {
         match is_due(core) {
             true => report(core, self.attempt_migration(core).await.err()),
@@ -141,14 +141,15 @@ impl Routine for Migration {
             return Next::Stop;
         };
         let data = server.folder.path();
-        // In every state, because slots can change while the migration waits.
+        // This runs before any early return, because slots can change while the migration waits.
         let has_backup = expire_backup(&core, data);
         core.record_job(BACKUP_JOB, has_backup.as_ref().err());
         if !core.is_current() {
             return Next::After(PAUSE);
         }
         if core.records.is(Restriction::Unmigrated) {
-            // A server on hold writes no journal, and `resume` compares it.
+            // A server on hold need not wait for the comparison with its journal: it writes no
+            // journal, and `resume` makes that comparison.
             let is_uncompared = core.records.awaits_comparison()
                 && !core.records.is(Restriction::Restored)
                 && !core.records.is(Restriction::Follower);
@@ -168,12 +169,14 @@ impl Routine for Migration {
     }
 }
 
-/// A store that is behind or superseded must stay as it is, and has its own condition.
+/// Returns whether the store needs the migration and may be changed. A store that is behind or
+/// superseded must stay unchanged, and has its own health condition.
 fn is_due(core: &Core) -> bool {
     core.records.is(Restriction::Unmigrated) && core.may(Activity::Change)
 }
 
-/// A node that is absent and silent refuses the migrated store when it returns.
+/// Returns whether `node` must delay the migration. A node that is absent and does not answer need
+/// not: if it returns with an older program, it refuses the migrated store.
 fn may_run_older_program(node: &NodeStatus) -> bool {
     let has_answered = node.version.is_some();
     (node.present || has_answered)
@@ -202,7 +205,8 @@ fn describe_wait(core: &Core) -> String {
     }
 }
 
-/// Replaces the backup of an earlier attempt, because the earlier program may have run since.
+/// Writes [`BACKUP_FILE`]. It replaces the backup of an earlier attempt, because the earlier
+/// program may have changed the store since.
 async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
     let source = Source::unlinked(core, data.to_owned());
     let data = data.to_owned();
@@ -220,8 +224,8 @@ fn seal_digest(data: &Path) -> io::Result<[u8; 32]> {
     Ok(sha256(&[&fs::read(data.join(SEAL_FILE))?]))
 }
 
-/// Removes the backup unless it is still needed, and returns whether it remains. A removed slot would
-/// still open it, so it does not outlast the seal that it has.
+/// Removes the backup unless it is still needed, and returns whether it remains. The backup is also
+/// removed once `hsm.seal` changes, because a slot that was removed would still open the backup.
 fn expire_backup(core: &Core, data: &Path) -> Result<bool, Failure> {
     let has_present_seal = fs::read(data.join(DIGEST_FILE))
         .is_ok_and(|saved| seal_digest(data).is_ok_and(|digest| saved == digest));
@@ -232,7 +236,8 @@ fn expire_backup(core: &Core, data: &Path) -> Result<bool, Failure> {
     Ok(is_needed)
 }
 
-/// Also removes the draft of a server that was killed while it wrote the backup.
+/// Removes the backup and its digest, and also the draft of a server that was killed while it wrote
+/// the backup.
 fn remove_backup(data: &Path) -> io::Result<()> {
     let draft = format!("{BACKUP_FILE}{DRAFT_SUFFIX}");
     for name in [DIGEST_FILE, BACKUP_FILE, &draft] {

@@ -1,5 +1,5 @@
 //! The additional work of a server that is a node of a cluster. It opens its store as a replica,
-//! and runs the tasks that only one node may run while it is the leader.
+//! and, while it is the leader, runs the tasks that only one node may run.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -47,8 +47,9 @@ pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because 
     from the other nodes'; remove this node and join it again, or if it is the last one, run \
     `strongroom move --abandon-etcd --to sqlite` first";
 
-/// Keeps a restored or copied data folder out of a cluster that may be its original. A hold thus
-/// begins only on a single server, before any job has started.
+/// Keeps a restored or copied data folder out of a cluster, which may be the cluster that it was
+/// copied from. The hold of a restored server thus begins only on a single server, before any job
+/// has started.
 pub(super) fn refuse_copy(parts: &Parts) -> io::Result<()> {
     if parts.node.is_none() || !parts.folder.path().join(MARKER_FILE).try_exists()? {
         return Ok(());
@@ -229,7 +230,8 @@ impl Server {
     }
 }
 
-/// The changes that need more than the invalidation of a cache.
+/// The changes in the cluster to which this node must react with more than the invalidation of a
+/// cache.
 struct Watched {
     lease: watch::Receiver<Lease>,
     roster: watch::Receiver<u64>,
@@ -274,7 +276,8 @@ async fn follow_records(server: Weak<Server>, core: Weak<Core>, mut watched: Wat
             tracing::error!(%error, "the new hsm.seal cannot be installed");
         }
         if let Some(standing) = nodes.standing().filter(|it| Some(*it) != noted) {
-            // After a failure, the next round tries again.
+            // The standing is what `strongroom move` must know about this node, such as that it was
+            // removed. If it cannot be written, the next round tries again.
             let written = standing.write(server.folder.path());
             core.health
                 .record_job("this node's standing", written.as_ref().err());
@@ -290,13 +293,17 @@ async fn follow_records(server: Weak<Server>, core: Weak<Core>, mut watched: Wat
         nodes.set_has_steady_clock(core.differing_clocks().is_none());
         nodes.set_has_room(core.has_disk_room());
         let lead = nodes.lead();
-        // A wrong clock must not become this node's domain time while it has no lease.
+        // A node that does not lead normally adopts the leader's domain time only while it has a
+        // lease. If its own clock is wrong, it adopts that time without a lease too, so that the
+        // wrong clock does not become its domain time.
         let is_following = lead.is_none() && (nodes.check_lease() || nodes.is_clock_wrong());
         match table {
             Some(Table::AuditKeys) => server.follow_audit_keys(&core).await,
-            // A clock record that is read while catching up may be far behind the current time.
+            // Only such a node takes the clock record as the current time. Any other node may be
+            // catching up, and read a record that is far behind.
             Some(Table::Clock) if is_following => core.follow_domain_time(),
-            // A node that has just joined would otherwise have only its own clock to go by.
+            // Any other follower continues from the record as at a start. A node that has just
+            // joined would otherwise have only its own clock to go by.
             Some(Table::Clock) if lead.is_none() => core.reload_domain_time(),
             _ => {}
         }

@@ -85,7 +85,8 @@ impl Worker for Pulse {
         if server.closed.load(Ordering::Relaxed) {
             return Next::Stop;
         }
-        // A standby or a restored copy must not hide that its original is down.
+        // A standby or a restored copy sends no heartbeat, which would hide that its original is
+        // down.
         if [Activity::BeReady, Activity::RunSchedules]
             .into_iter()
             .any(|activity| server.restriction(activity).is_some())

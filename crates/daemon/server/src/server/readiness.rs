@@ -1,4 +1,5 @@
-//! Adds the [`Restriction`]s that only the server knows to those of its records.
+//! Decides what the server may do. It combines the [`Restriction`]s that only the server knows with
+//! the restrictions of its open records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,7 +60,8 @@ impl Server {
             .find(|restriction| self.has_restriction(*restriction))
     }
 
-    /// Returns the name of each forbidden activity, with that of its reason.
+    /// Returns the name of each forbidden activity, with the name of the restriction that forbids
+    /// it.
     pub fn forbidden_activities(&self) -> BTreeMap<String, String> {
         let names = |activity: Activity| {
             Some((
@@ -86,8 +88,9 @@ impl Server {
         !self.has_expired_certificate() && self.restriction(Activity::BeReady).is_none()
     }
 
-    /// Updates [`Restriction::Certificate`]. The last nodes stay ready, because a client that
-    /// accepts their certificate would otherwise have none.
+    /// Updates [`Restriction::Certificate`], which makes a node with an expired certificate
+    /// unready. It applies only if another node can serve: a client that accepts expired
+    /// certificates would otherwise have no node left.
     pub(super) async fn check_certificate(&self) {
         let replies = match self.nodes().filter(|_| self.has_expired_certificate()) {
             Some(nodes) => nodes.ask_others(&CanServe, ANSWER_TIME_MAX).await,

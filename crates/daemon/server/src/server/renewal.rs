@@ -89,10 +89,10 @@ impl Renewal {
         if is_known && self.fault.is_none() && look == Look::Due {
             return;
         }
-        // The first check reloads in case the files changed during the start, and does not log
-        // that.
+        // The first check reloads in case the files changed while the server started, and does not
+        // log that reload.
         let is_first = self.seen.is_none();
-        // The metadata is taken before the read, so a change during the read causes another one.
+        // The metadata is taken before the read, so a change during the read causes another read.
         self.seen = Some(marks);
         let before = self.fault.take();
         match (self.read)() {
@@ -102,8 +102,8 @@ impl Renewal {
         }
     }
 
-    /// Returns the failure to report. One that has been seen only once may be transient, and is
-    /// omitted.
+    /// Returns the failure to report. A failure that has been seen only once may be transient, and
+    /// is omitted.
     fn told(&self) -> Option<&str> {
         let fault = self.fault.as_ref().filter(|fault| fault.lasts);
         fault.map(|fault| fault.reason.as_str())
@@ -111,8 +111,9 @@ impl Renewal {
 }
 
 impl Fault {
-    /// Records a failure, and logs it only when the next check finds it again. A certificate and
-    /// its key are replaced one after the other, and some tools overwrite files in place.
+    /// Records a failure, and logs it only when the next check finds it again. A single failure may
+    /// be transient: a certificate and its key are replaced one after the other, and some tools
+    /// overwrite files in place.
     fn after(before: Option<Self>, reason: String) -> Self {
         let Some(before) = before.filter(|before| before.reason == reason) else {
             return Self {

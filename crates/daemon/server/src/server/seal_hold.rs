@@ -1,7 +1,7 @@
 //! The seal hold, which blocks auto-unseal until a person unseals. It takes effect in memory
 //! without waiting for a disk, and a file carries it across restarts. That file belongs to one
-//! machine: backups, the journal and other nodes never get it. After the line with the cause, it
-//! lists the alarms that the audit log does not have yet.
+//! machine: backups, the journal and other nodes never get it. After the line with the cause, the
+//! file lists the tamper alarms that the audit log does not have yet.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Write};
@@ -18,7 +18,8 @@ use super::erasure::is_link;
 
 /// The hold is in effect while this file exists, whatever it contains.
 const FILE: &str = "seal.hold";
-/// Keeps an inode and a block for that file, for an alarm while the disk is full.
+/// A spare file that is renamed to [`FILE`] when a hold begins. It reserves an inode and a block,
+/// so that an alarm can be stored on a full disk.
 const SPARE_FILE: &str = "seal.free";
 const FILE_BYTES_MAX: u64 = 65_536;
 const OPERATOR: &str = "operator";
@@ -118,7 +119,8 @@ impl SealHold {
     pub(super) fn begin(&self, cause: Cause) {
         let cause = Arc::new(cause);
         self.cause.rcu(|current| match current.as_deref() {
-            // A new allocation, so that an unsealing under way does not end this hold.
+            // Keep the text, but in a new allocation. `end` compares pointers, so an unsealing that
+            // is already under way does not end this hold.
             Some(Cause::Alarm(text)) => Some(Arc::new(Cause::Alarm(text.clone()))),
             _ => Some(Arc::clone(&cause)),
         });
@@ -133,7 +135,9 @@ impl SealHold {
     /// Queues an alarm for the audit log, unless it repeats one that is still queued.
     pub(super) fn add_unaudited(&self, alarm: Alarm) {
         let mut unaudited = self.unaudited();
-        // A file that could not be overwritten is gone, so a second attempt seems to succeed.
+        // An alarm is also a repeat if the earlier one failed to destroy the key files. A file that
+        // could not be overwritten was still removed, so the second attempt finds nothing and seems
+        // to succeed.
         let is_repeat = unaudited.iter().any(|earlier| {
             earlier.sensor == alarm.sensor
                 && (earlier.slot_keys == alarm.slot_keys
@@ -158,7 +162,8 @@ impl SealHold {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes the file agree with the hold in memory. Without a hold, reserves the space for one.
+    /// Makes the file agree with the hold in memory. Without a hold, reserves the disk space for a
+    /// later hold.
     pub(super) fn store(&self) -> io::Result<()> {
         let _guard = self
             .file_lock

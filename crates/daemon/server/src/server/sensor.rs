@@ -12,7 +12,8 @@ use strongroom_store::read_file;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// Few hwmon drivers notify readers of a change.
+/// How often a sensor is read. Polling is necessary because few hwmon drivers notify readers of a
+/// change.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A sensor that is silent for this long is unreadable.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -74,11 +75,11 @@ impl Sensor {
         }
     }
 
-    /// Returns a reading that began after this call, once it has been observed.
+    /// Returns a reading that began after this call, once `observe` has been called with it.
     pub async fn read_now(&self) -> Reading {
         let mut readings = self.latest.clone();
         readings.mark_unchanged();
-        // The first may have begun earlier.
+        // Wait for two readings, because the first may have begun before this call.
         for _ in 0..2 {
             self.thread.unpark();
             if !matches!(

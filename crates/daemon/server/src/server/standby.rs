@@ -32,7 +32,7 @@ pub(super) struct Role {
     pub(super) is_unsealed: AtomicBool,
     /// See [`Server::standby_reads`].
     pub(super) reads: ArcSwapOption<Core>,
-    /// The version of `hsm.seal` that those records have last seen.
+    /// The version of `hsm.seal` when `reads` was last opened or refreshed.
     pub(super) seal_version: AtomicU64,
 }
 
@@ -57,8 +57,9 @@ impl Server {
         self.role.is_standby()
     }
 
-    /// Stops the serving standbys after [`Self::begin_seal_hold`]. One node cannot know that the
-    /// others are held too, so a cluster needs `--all`.
+    /// Stops the serving standbys after [`Self::begin_seal_hold`], if this is a single server. One
+    /// node cannot know that the other nodes have begun a seal hold too, so a cluster needs
+    /// `seal --all`.
     pub async fn halt_standbys_if_single(&self) -> Result<(), String> {
         if self.is_node() {
             return Ok(());
@@ -71,10 +72,10 @@ impl Server {
         })
     }
 
-    /// Stops the serving standbys, once all nodes have begun a seal hold. The error names those
-    /// that may not learn of it, with the cause.
+    /// Stops the serving standbys, once all nodes have begun a seal hold. The error names the
+    /// standbys that may not learn of the hold, with the cause.
     pub async fn halt_standbys(&self) -> Result<(), String> {
-        // No standby follows such a server.
+        // No standby follows another standby or a superseded server.
         if self.is_standby() || self.has_restriction(Restriction::Superseded) {
             return Ok(());
         }
@@ -130,8 +131,9 @@ impl Server {
         }
     }
 
-    /// Finds the usual failures of a promotion before the main server is stopped, and before the key
-    /// process leaves the replayed store.
+    /// Checks for the usual failures of a promotion while it can still be abandoned: before the
+    /// main server is stopped, and before the key process stops accepting the store that was
+    /// replayed from the journal.
     pub(super) async fn check_promotion(&self) -> Result<(), AnchorError> {
         hold::mark(self.folder.path()).map_err(AnchorError::NotHeld)?;
         self.store_anchor.prepare(&self.client()?).await?;
@@ -141,7 +143,8 @@ impl Server {
 
     /// Accepts the store of a standby and opens it, on hold. It can be repeated after a failure.
     pub(super) async fn open_promoted(&self, event: &Record) -> Result<(), StartError> {
-        // The key process refuses all keys until the store fits its new anchor, so calls wait for that.
+        // The key process refuses all keys until the store fits its new anchor, so calls are paused
+        // until then.
         let pause = self.backups.following().map(|following| {
             following.stop_waiting();
             following.begin_change()
@@ -163,8 +166,9 @@ impl Server {
         self.open_records().await
     }
 
-    /// Lets a serving standby be unsealed again. A key process that has compared the store with an
-    /// anchor accepts no replayed one any more.
+    /// Restarts the key process after a failed promotion, so that a serving standby can be unsealed
+    /// again. A key process that has compared the store with an anchor no longer accepts a store
+    /// that is replayed from the journal.
     async fn restart_key_process(&self) {
         tracing::warn!("the promotion has failed; the standby must be unsealed again");
         let _changing = self.changing.lock().await;

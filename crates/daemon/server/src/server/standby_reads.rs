@@ -17,8 +17,8 @@ impl Server {
     /// Returns the records that answer the AWS APIs, KMIP and the Vault port.
     #[inline]
     pub fn answering(&self) -> Option<Arc<Core>> {
-        // A promotion opens the main records before it closes the standby's, possibly between these
-        // reads.
+        // The main records are checked twice. A promotion opens them and then closes the standby's,
+        // and both steps can happen between the first two reads.
         self.core()
             .or_else(|| self.standby_reads())
             .or_else(|| self.core())
@@ -52,14 +52,16 @@ impl Server {
             self.share_health(&core);
             self.share_status(&core);
             self.role.reads.store(Some(core));
-            // A tamper alarm seals the server without the lock.
+            // Check again, because a tamper alarm seals the server without taking the `changing`
+            // lock.
             if !is_wanted() {
                 self.close_records();
             }
             return Ok(());
         };
         if has_new_seal {
-            // Calls that have encountered a token of the new domain key run again.
+            // Mark this as a change of the store, so that calls run again if they have encountered
+            // a key that is encrypted under the new domain key.
             let _change = following.begin_change();
             core.signers.forget_keys();
         }
@@ -112,7 +114,8 @@ impl Server {
         Ok(Arc::new(core))
     }
 
-    /// The standby signs its own log with the main site's key, which a rotation wraps anew.
+    /// Loads the main site's audit signing key, with which the standby signs its own log. A
+    /// rotation of the domain key wraps that key anew, so it is loaded again at each refresh.
     async fn load_audit_keys(&self, core: &Core) {
         let log = audit_folder(self.folder.path());
         let loading =

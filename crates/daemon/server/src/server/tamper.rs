@@ -32,8 +32,8 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Returns whether a slot would still open without a person after an alarm.
 pub type SurvivesAlarm = fn(&SlotInfo) -> bool;
 
-/// Describes everything in and beside a data folder that still unseals without a person. It gets
-/// the name of this node, if that is known.
+/// Describes everything in and beside a data folder that still unseals without a person. Its second
+/// argument is the name of this node, if that is known.
 pub type FindSurvivors = Box<dyn Fn(&Path, Option<&str>) -> Vec<String> + Send + Sync>;
 
 /// The checks for credentials that remain usable after the slots are destroyed.
@@ -60,7 +60,7 @@ pub struct TamperStatus {
     pub sensors: Vec<String>,
     /// Whether an alarm destroys the destroyable slots.
     pub destroy_slots: bool,
-    /// Whether the seal is held.
+    /// Whether a seal hold blocks auto-unseal.
     pub seal_hold: bool,
 }
 
@@ -77,7 +77,8 @@ impl TamperOptions {
             .iter()
             .map(|path| Sensor::watch(path, clock, |_| {}));
         for sensor in sensors.collect::<io::Result<Vec<_>>>()? {
-            // The start reports a folder that is in use, or is no data folder.
+            // A folder that is in use, or is no data folder, is skipped here. The start reports
+            // that error.
             if sensor.read_now().await == Reading::Alarm
                 && let Ok(_locked) = Folder::open(data, Kind::Server)
             {
@@ -101,8 +102,8 @@ impl TamperOptions {
         Ok(())
     }
 
-    /// Begins the hold, calls `end_processes`, destroys the slots and queues the audit record. The
-    /// caller stores the hold.
+    /// Begins the [seal hold](super::seal_hold), calls `end_processes`, destroys the slots and
+    /// queues the audit record. The caller stores the hold.
     fn respond<T>(
         &self,
         sensor: &Path,
@@ -207,7 +208,7 @@ impl Tamper {
 }
 
 impl Server {
-    /// Starts watching the sensors. Nothing may unseal the server before.
+    /// Starts watching the sensors. Nothing may unseal the server before this has been called.
     pub(super) fn watch_sensors(&self) -> io::Result<()> {
         let options = &self.tamper.options;
         if options.sensors.is_empty() {
@@ -229,7 +230,8 @@ impl Server {
     pub(super) fn audit_earlier_alarms(self: Arc<Self>) {
         if self.hold.first_unaudited().is_some() {
             strongroom_workers::spawn(async move {
-                // A latched sensor repeats its alarm first, so that both become one record.
+                // Read the sensors first. A sensor that is still latched then repeats its alarm
+                // while the earlier alarm is queued, so that both become one audit record.
                 let _intrusion = self.tamper.check().await;
                 strongroom_workers::spawn(keep_auditing(Arc::downgrade(&self)));
             });
@@ -312,7 +314,7 @@ impl Server {
     }
 
     /// Appends an event to the audit log, also while the server is sealed. If the disk refuses it,
-    /// it follows when there is room.
+    /// it is appended when there is room.
     pub(super) async fn audit_hold(&self, operation: &str, details: Value) {
         if let Some(payload) = self.hold_record(operation, details) {
             self.append_or_retry(operation, payload).await;
@@ -367,7 +369,8 @@ impl Server {
         Sensor::watch(path, &self.env.clock, move |reading| {
             let _context = runtime.enter();
             let is_alarm = *reading == Reading::Alarm;
-            // A person can end the hold while a latched sensor hangs.
+            // Also respond to a continuing alarm if there is no hold. A person can end the hold
+            // while a latched sensor hangs, because its alarm cannot be read then.
             if is_alarm
                 && let Some(server) = server.upgrade()
                 && (!was_alarm || server.hold.cause().is_none())
@@ -452,7 +455,7 @@ fn slot_finding(data: &Path, slot: &SlotInfo, survives: SurvivesAlarm) -> Option
 /// Reports the unattended slots of this machine that an alarm would leave usable, or has destroyed.
 async fn watch_slots(server: Weak<Server>, survives: SurvivesAlarm) {
     while let Some(server) = server.upgrade() {
-        // A sealed node does not know its name.
+        // Remember the node's name now, because a sealed node does not know it.
         let nodes = server.nodes();
         if let Some(nodes) = &nodes {
             server.tamper.node.get_or_init(|| nodes.name().to_owned());

@@ -1,4 +1,4 @@
-//! Key processes that end at the wrong moment, and stores that are not what they were.
+//! Tests of key processes that exit at the wrong moment, and of stores that were altered.
 
 mod conditions;
 mod nodes;
@@ -25,11 +25,13 @@ use super::*;
 use crate::accounts;
 
 const KEY: [u8; 32] = [7; 32];
-/// How long the next key process is given to take its place too early.
+/// How long a test waits to see that something does not happen too early, such as the next key
+/// process connecting.
 const TOO_EARLY: Duration = Duration::from_millis(200);
 const LONG: Duration = Duration::from_secs(30);
 
-/// A store whose statements are durable once the test says so, and which states nothing again.
+/// A store whose `attach_anchor` completes only when the test calls `go_on`. Its `renew_statement`,
+/// which would update the anchor, always fails.
 #[derive(Default)]
 struct Halting {
     memory: Arc<Memory>,
@@ -55,7 +57,8 @@ impl Engine for Halting {
     }
 
     fn commit(&self, commit: Commit) -> Pending {
-        // It blocks until the key process has stated it, whom this thread may serve.
+        // The commit blocks until the key process has signed it. It runs on another thread, because
+        // this thread may have to serve the connection to the key process.
         let (memory, (sender, receiver)) = (Arc::clone(&self.memory), oneshot::channel());
         std::thread::spawn(move || sender.send(memory.commit(commit).wait()));
         Pending::waiting(receiver)
@@ -70,7 +73,7 @@ impl Engine for Halting {
     }
 
     fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        // In memory it is done at once.
+        // The store in memory attaches at once, so its result can be dropped.
         drop(self.memory.attach_anchor(anchor, statement));
         let (sender, receiver) = oneshot::channel();
         *self.going_on.lock().unwrap() = Some(sender);
@@ -83,7 +86,7 @@ impl Engine for Halting {
     }
 }
 
-/// Cores on threads of this process, and our ends of their sockets.
+/// Key processes that run on threads of this process, and our ends of their sockets.
 #[derive(Clone, Default)]
 struct Cores(Arc<Lock<Vec<OwnedFd>>>);
 
@@ -97,7 +100,7 @@ impl Cores {
     }
 }
 
-/// Ends a core when it is dropped.
+/// Ends a key process when it is dropped.
 struct Running(OwnedFd);
 
 impl Drop for Running {
@@ -169,7 +172,7 @@ async fn start_as(
     Server::assemble(parts).await.unwrap()
 }
 
-/// A service that is being unsealed, as far as the statement of its store.
+/// A server whose unsealing is paused where its store is attached to the anchor.
 struct Begun {
     _folder: tempfile::TempDir,
     engine: Arc<Halting>,
@@ -201,7 +204,7 @@ async fn begin_to_unseal() -> Begun {
     }
 }
 
-/// Whether it `holds` before so much `time` has passed.
+/// Returns whether `holds` becomes true within `time`.
 async fn within(time: Duration, holds: impl Fn() -> bool) -> bool {
     let holding = async {
         while !holds() {
@@ -211,7 +214,8 @@ async fn within(time: Duration, holds: impl Fn() -> bool) -> bool {
     tokio::time::timeout(time, holding).await.is_ok()
 }
 
-/// Open without a key process that knows the anchor, the server would refuse every change.
+/// If the records stayed open without a key process that knows the anchor, the server would refuse
+/// every change.
 #[tokio::test]
 async fn records_opened_with_a_key_process_that_ended_are_closed_again() {
     let Begun {
@@ -233,8 +237,11 @@ async fn records_opened_with_a_key_process_that_ended_are_closed_again() {
     assert_eq!(status.phase, Phase::Sealed);
 }
 
-/// Whoever retires a key believes that the seal of before is worthless from then on. While a commit in memory goes on,
-/// who reads waits, and another thread serves the key process.
+/// An operator who retires a domain key believes that the earlier `hsm.seal` is worthless from then
+/// on, and must learn if the anchor was not updated.
+///
+/// The test needs two threads: a read of the store in memory blocks during a commit, and the other
+/// thread must serve the key process meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_seal_that_the_anchor_does_not_know_of_is_told() {
     let Begun {
@@ -279,8 +286,8 @@ async fn a_stop_waits_for_a_sealing_in_progress() {
     sealing.await.unwrap();
 }
 
-/// Starts a service that opens by itself on the store of `data`, of which the rows are told by a manifest if there is
-/// one.
+/// Starts a server that unseals itself, on the store in `data`. The store uses a manifest if it has
+/// one: a list of its rows from the last clean stop.
 async fn start_again(data: &Path) -> (Arc<Server>, Arc<Sqlite>) {
     let folder = Folder::open_or_create(data, Kind::Server).unwrap();
     let options = SqliteOptions {
@@ -296,7 +303,8 @@ async fn start_again(data: &Path) -> (Arc<Server>, Arc<Sqlite>) {
     )
 }
 
-/// In another life, of which nothing is left afterwards.
+/// Runs `life` on a runtime of its own, so that none of its tasks is left afterwards, as after a
+/// restart.
 fn live<T>(life: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -305,8 +313,8 @@ fn live<T>(life: impl Future<Output = T>) -> T {
     runtime.unwrap().block_on(life)
 }
 
-/// What a manifest told is compared beside the requests: a record that was changed meanwhile seals the server as soon
-/// as it is read.
+/// The manifest is compared with the store in the background while requests are served. A record
+/// that was changed while the server was stopped seals the server as soon as it is read.
 #[test]
 fn a_store_that_is_not_what_its_manifest_told_seals_the_server() {
     let temporary = tempfile::tempdir().unwrap();

@@ -41,7 +41,8 @@ pub struct Review {
 impl Review {
     /// Reviews the `chain` from `file`, which replaces the chain of the `previous` review.
     pub(crate) fn new(file: &Path, chain: &[CertificateDer<'static>], previous: &Self) -> Self {
-        // Clients may tolerate an encoding that this parser does not.
+        // A chain that cannot be parsed gets an empty review, because clients may tolerate an
+        // encoding that this parser does not.
         let chain: Option<Vec<_>> = chain.iter().map(Parsed::new).collect();
         let Some((own, others)) = chain.as_deref().and_then(<[_]>::split_first) else {
             return Self::default();
@@ -145,7 +146,7 @@ impl Review {
 
 /// Returns the names that `file` lists after [`REMOVED_PREFIX`].
 pub fn removed_names(file: &Path) -> Vec<String> {
-    // A pipe can be read only once.
+    // Only a regular file is read again, because a pipe can be read only once.
     let Some(Ok(text)) = file.is_file().then(|| read_pem(file)) else {
         return Vec::new();
     };

@@ -26,12 +26,13 @@ struct Count {
     /// When the current period began.
     since: Option<Instant>,
     recorded: u32,
-    /// The attempts without a record since the last one that has one.
+    /// The number of attempts that got no audit record since the last attempt that got one.
     omitted: u64,
 }
 
 impl Attempts {
-    /// Returns `None` if an attempt gets no record, or else the number of those that got none before it.
+    /// Returns `None` if this attempt gets no audit record. Otherwise returns the number of
+    /// attempts that got none since the last record.
     fn admit(&self, now: Instant, has_opened: bool) -> Option<u64> {
         let mut count = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if count.since.is_none_or(|since| now.since(since) >= PERIOD) {
@@ -114,7 +115,8 @@ impl Server {
                     ..record
                 })
             });
-        // A full disk must not prevent unsealing. Only a success may use the end of the reserve.
+        // A full disk must not prevent unsealing, so a failed write is only logged. Only the record
+        // of a success may use the last part of the audit log's reserved space.
         match payload {
             Ok(payload) if has_opened => self.append_or_retry(operation, payload).await,
             Ok(payload) => {

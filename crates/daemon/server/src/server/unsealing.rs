@@ -86,10 +86,10 @@ impl Unsealing {
 /// A future that yields the encrypted secrets, or an error message for operators.
 pub type Fetching<'s> = Pin<Box<dyn Future<Output = Result<Vec<Vec<u8>>, String>> + Send + 's>>;
 
-/// The state of auto-unseal.
 #[derive(Default)]
 pub(super) struct AutoUnsealState {
-    /// Whether an operator has sealed the server, which suspends auto-unseal until one unseals it.
+    /// Whether an operator has sealed the server, which suspends auto-unseal until an operator
+    /// unseals it. Unlike a [seal hold](super::seal_hold), this ends at a restart.
     is_held: AtomicBool,
     /// Notified when a key process has started.
     pub(super) started: Notify,
@@ -124,7 +124,8 @@ impl From<StartError> for Obstacle {
 }
 
 impl StartError {
-    /// Returns whether an unseal secret was refused because another had unsealed the key process.
+    /// Returns whether an unseal secret was refused because another secret had unsealed the key
+    /// process.
     pub fn is_already_unsealed(&self) -> bool {
         matches!(
             self,
@@ -143,8 +144,8 @@ impl Server {
         self.offer(boxed, hold).await
     }
 
-    /// Fails all calls, and blocks auto-unseal until a person unseals, also after a restart.
-    /// [`Server::seal`] must follow.
+    /// Begins a seal hold: fails all calls, and blocks auto-unseal until a person unseals, also
+    /// after a restart. [`Server::seal`] must follow.
     pub async fn begin_seal_hold(&self) -> Result<(), String> {
         self.hold.begin(Cause::Operator);
         let open = self.previous().upgrade();
@@ -225,7 +226,8 @@ impl Server {
         tracing::warn!("an operator sealed the server");
     }
 
-    /// Ends the hold `seen`, if the slot that has just opened the key process may do that.
+    /// Ends the seal hold `seen`. Fails if a hardware slot has opened the key process, because only
+    /// a passphrase or shares may end a hold.
     async fn end_hold(&self, seen: &Option<Arc<Cause>>) -> Result<(), StartError> {
         if seen.is_some() {
             let status = self
@@ -233,7 +235,8 @@ impl Server {
                 .await
                 .map_err(key_process_failed)?;
             let mut slots = status.slots.0.iter().map(|slot| &slot.info);
-            // This locks nobody out: the last slot with a passphrase or shares cannot be removed.
+            // Refusing hardware slots locks nobody out: the last slot with a passphrase or shares
+            // cannot be removed.
             if slots.any(|slot| slot.name == status.unsealed_by && slot.kind.is_hardware()) {
                 return Err(StartError::HardwareDuringHold);
             }
@@ -254,7 +257,7 @@ impl Server {
             self.record_secret(&progress, None).await;
             return Ok(progress);
         }
-        // The end of the hold removes the file that lists the unaudited alarms.
+        // Audit the queued alarms first, because ending the hold removes the file that lists them.
         self.audit_alarms().await;
         let ended = self.end_hold(&hold).await;
         self.record_secret(&progress, ended.as_ref().err()).await;
@@ -276,7 +279,7 @@ impl Server {
 
     /// Unseals the server with `secrets`, unless it is already unsealed or auto-unseal is blocked.
     async fn unseal_with(&self, secrets: &dyn Secrets) -> Result<(), Obstacle> {
-        // A sensor that reports an intrusion has begun a hold.
+        // If the check finds an intrusion, the sensor has already begun a seal hold.
         if !secrets.is_configured() || self.tamper.check().await.is_err() || self.is_held() {
             return Ok(());
         }
@@ -301,7 +304,7 @@ impl Server {
         let mut is_wrong = false;
         for boxed in boxes {
             let _changing = self.changing.lock().await;
-            // An operator may have sealed it meanwhile.
+            // An operator may have sealed the server meanwhile.
             if self.is_held() {
                 return Ok(());
             }
@@ -338,7 +341,8 @@ impl Server {
         obstacle
     }
 
-    /// Returns whether only a person can unseal the server, also after a restart.
+    /// Returns whether a seal hold is in effect, so that only a person can unseal the server, also
+    /// after a restart.
     pub fn has_seal_hold(&self) -> bool {
         self.hold.cause().is_some()
     }

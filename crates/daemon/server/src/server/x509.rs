@@ -94,8 +94,8 @@ impl Parsed {
         })
     }
 
-    /// Returns whether `issuer` issued it. This is a diagnosis, not a decision of trust: with an
-    /// unusual algorithm, only the names are compared.
+    /// Returns whether `issuer` issued this certificate. This is a diagnosis, not a decision of
+    /// trust: with an unusual algorithm, only the names are compared.
     pub fn is_issued_by(&self, issuer: &Self) -> bool {
         let is_usual = matches!(
             self.certificate.signature_algorithm().oid,
@@ -126,7 +126,8 @@ impl Parsed {
         }
     }
 
-    /// RFC 5280 §4.2.1.12: without the extension, any purpose is allowed.
+    /// Returns whether the extended key usage allows serverAuth. RFC 5280 §4.2.1.12: without the
+    /// extension, any purpose is allowed.
     pub(super) fn allows_server_auth(&self) -> bool {
         let Ok(Some((_, usages))) = self.fields().get_extension::<ExtendedKeyUsage>() else {
             return true;
@@ -145,7 +146,8 @@ impl Parsed {
     }
 }
 
-/// Returns `None` if `base` constrains another form of name.
+/// Returns whether `name` lies in the subtree `base`, or `None` if `base` constrains another form
+/// of name.
 fn is_within(name: &str, base: &GeneralName) -> Option<bool> {
     match (name.parse::<IpAddr>(), base) {
         (Err(_), GeneralName::DnsName(domain)) => {

@@ -8,11 +8,13 @@ use strongroom_health::{Condition, Finding};
 
 use crate::server::readiness::UNSYNCED_TIME_MAX;
 
-/// A record is normally signed within milliseconds.
+/// How long a record may stay unsigned before that is reported. A record is normally signed within
+/// milliseconds.
 const UNSIGNED_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Detects audit records that stay unsigned. Only those written while the server is unsealed count,
-/// because a log that is resumed after a restart is signed only with its next record.
+/// Detects audit records that stay unsigned. Only the records that are written while the server is
+/// unsealed count, because a log that is resumed after a restart is signed only with its next
+/// record.
 #[derive(Default)]
 pub(super) struct SigningWatch {
     /// The length of the log at the previous check.

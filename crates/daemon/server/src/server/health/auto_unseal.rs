@@ -1,7 +1,7 @@
 //! Checks, while the server is open, that each source in `[seal]` would unseal it after a restart.
 //!
-//! A check cannot lock a device: slots that need a PIN are skipped, a TPM does not count failures
-//! of objects without one, and `strongroom-token` never repeats a rejected PIN.
+//! A check cannot cause a device's lockout: slots that need a PIN are skipped, a TPM does not count
+//! failures of objects without a PIN, and `strongroom-token` never repeats a rejected PIN.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use tokio::signal::unix::Signal;
 use crate::server::unsealing::changed;
 use crate::server::{Secrets, Server, Unsealing};
 
-/// The pause between checks of unchanged sources. A check may hash a passphrase.
+/// The pause between checks of unchanged sources. It is long because a check may hash a passphrase.
 const INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The pause before the first check. It must be short enough to find a lasting fault again before
 /// webhooks report that the fault has ended.
@@ -43,7 +43,8 @@ pub fn watch(server: Arc<Server>, mut reload: Signal) -> BoxFuture<'static, ()> 
                 () = changed(&**secrets, stamp) => {}
             }
             (pause, stamp) = (FIRST_PAUSE, secrets.stamp());
-            // Without the key process nothing is known, and another condition reports that.
+            // The check needs the key process. If that is unavailable, the report stays unchanged,
+            // and another health condition reports the key process.
             if server.answering().is_some()
                 && let Ok(failures) = check(&server, &**secrets).await
             {
@@ -74,7 +75,9 @@ pub async fn needs_slot(server: &Server, name: &str) -> Result<bool, CallError> 
     let Some(slot) = named.first() else {
         return Ok(false);
     };
-    // A slot whose device fails is replaced by removing it, but a secret's source may come back.
+    // If the slot's source fails, it is unknown whether the source opens the slot. A slot with a
+    // device then counts as not needed, because replacing the device requires removing the slot.
+    // Any other slot counts as needed, because the source of its secret may come back.
     if !opens(server, secrets, slot)
         .await?
         .unwrap_or(device_of(slot).is_none())
@@ -97,7 +100,8 @@ async fn opens(
 ) -> Result<Option<bool>, CallError> {
     let is_it = |other: &SlotStatus| other.info.name == slot.info.name;
     let mut status = server.key_process_status().await?;
-    // Whether a secret is read as a passphrase or as shares depends on all slots without a device.
+    // If `slot` has no device, keep the other slots without a device in `status` too. All of them
+    // together determine whether a secret is read as a passphrase or as shares.
     let is_typed = |other: &SlotStatus| device_of(slot).or(device_of(other)).is_none();
     status.slots.0.retain(|it| is_it(it) || is_typed(it));
     let Ok(boxes) = secrets.fetch(&status).await else {
@@ -124,7 +128,7 @@ async fn check(server: &Server, secrets: &dyn Secrets) -> Result<Vec<String>, Ca
             continue;
         }
         match secrets.fetch(&status).await {
-            // Such a source is not configured, or needs a PIN.
+            // A source that yields no secret is not configured, or needs a PIN.
             Ok(boxes) if boxes.is_empty() => has_slot |= device.is_some(),
             Ok(boxes) => {
                 has_slot = true;
@@ -145,7 +149,8 @@ fn device_of(slot: &SlotStatus) -> Option<SealKind> {
     Some(slot.info.kind).filter(|kind| kind.is_hardware())
 }
 
-/// Returns whether `boxes` open one of the slots, or are the server's part of its shares.
+/// Returns whether `boxes`, the secrets encrypted for the key process, open one of the slots in
+/// `status`. Valid shares count too, even if operators must add more.
 async fn is_accepted(
     server: &Server,
     status: &Status,

@@ -39,7 +39,8 @@ pub(in crate::server) struct Segment {
     /// The file's ctime, in seconds and nanoseconds. While it is unchanged, the file is not read
     /// again.
     changed: (i64, i64),
-    /// The SHA-256 of its content, unless that cannot be read. A copy of the file is damaged too.
+    /// The SHA-256 of its content, unless that cannot be read. It identifies a copy of the damaged
+    /// file, which has another ctime.
     digest: Option<String>,
 }
 

@@ -1,5 +1,5 @@
-//! Decides what the log says about conditions: when each occurrence appears and ends, and a
-//! reminder in between.
+//! Decides what the server's log says about health conditions: when each occurrence appears and
+//! ends, and a reminder in between. This is unrelated to the backup journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,8 +29,8 @@ pub(super) struct Journal(BTreeMap<Condition, Tracked>);
 struct Tracked {
     /// The causes that the log has named.
     logged: BTreeSet<String>,
-    /// The causes of the last update. Each is logged if the next update still has it, which skips
-    /// the moments of a normal start.
+    /// The causes of the last update. A cause is logged only if the next update still has it, so
+    /// the brief conditions of a normal start are not logged.
     candidates: BTreeSet<String>,
     last_reminder: Instant,
 }

@@ -6,8 +6,8 @@ use strongroom_health::{Finding, Severity};
 /// The most occurrences of one condition that are listed or logged.
 pub(super) const LISTED_MAX: usize = 20;
 
-/// A finding in `strongroom status`. Its condition is a name, because a node may have a newer
-/// version than the command.
+/// A finding in `strongroom status`. Its condition is a string instead of a `Condition`, because a
+/// node may have a newer version than the command.
 #[derive(Serialize, Deserialize)]
 pub struct ListedFinding {
     /// The name of the condition.
@@ -35,8 +35,8 @@ impl From<&Finding> for ListedFinding {
     }
 }
 
-/// Lists the first occurrences of each condition, and one entry for all others. `findings` must be
-/// sorted by condition.
+/// Lists the first occurrences of each condition, and one entry that counts its remaining
+/// occurrences. `findings` must be sorted by condition.
 pub fn list(findings: &[Finding]) -> Vec<ListedFinding> {
     let mut listed = Vec::new();
     for group in findings.chunk_by(|first, second| first.condition == second.condition) {

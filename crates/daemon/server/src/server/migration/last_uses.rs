@@ -1,8 +1,9 @@
 //! Recovers the last uses of access keys and roles from this node's audit log.
 //!
-//! Programs of stored version 1 do not store them, so every credential would look unused. Only a
-//! node's own log has its calls, and another node may complete the migration at any time. A file in
-//! the data folder therefore records that this node has not yet stored its uses.
+//! Programs of stored version 1 do not store them, so every credential would look unused. Each node
+//! must recover its own uses, because only its own log has its calls. Another node may complete the
+//! migration at any time, so the stored version does not show whether this node has stored its
+//! uses. A file in the data folder records that it has not.
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
@@ -78,7 +79,7 @@ fn read_log(folder: &Path) -> io::Result<Uses> {
 
 fn read_segment(segment: &Path, uses: &mut Uses) -> io::Result<()> {
     let frames = match content::frames(segment) {
-        // It was pruned meanwhile.
+        // The segment was pruned after it was listed.
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         opened => opened?,
     };

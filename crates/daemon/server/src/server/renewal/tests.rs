@@ -4,7 +4,7 @@ use std::sync::Mutex;
 
 use super::*;
 
-/// Two files that must say the same, and what of them is in force.
+/// Two files that must have the same content, and the content that each successful reload read.
 struct Pair {
     folder: tempfile::TempDir,
     renewal: Renewal,
@@ -37,13 +37,13 @@ impl Pair {
     }
 
     fn write(&self, name: &str, text: &str) {
-        // A new file, as tools that renew certificates make it.
+        // Replace the file by a rename, as tools that renew certificates do.
         let path = self.folder.path().join(name);
         fs::write(path.with_extension("new"), text).unwrap();
         fs::rename(path.with_extension("new"), path).unwrap();
     }
 
-    /// Looks, and checks what was read since the start and what is told.
+    /// Runs one check, and asserts all contents read since the start and the reported failure.
     fn check(&mut self, look: Look, read: &[&str], told: Option<&str>) {
         self.renewal.look(look);
         assert_eq!(*self.in_force.lock().unwrap(), read);
@@ -82,7 +82,7 @@ fn what_does_not_fit_yet_is_tried_again_and_told_when_it_lasts() {
     pair.check(Look::Due, &["a", "b", "c"], None);
 }
 
-/// Kubernetes exchanges the link to the folder of a secret's files.
+/// Kubernetes updates a secret by swapping the link to the folder of its files.
 #[test]
 fn files_behind_a_link_that_is_exchanged_are_read() {
     let folder = tempfile::tempdir().unwrap();

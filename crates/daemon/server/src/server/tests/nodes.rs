@@ -26,7 +26,7 @@ async fn audited(node: &Node) -> BTreeMap<String, Record> {
     records.map(|it| (it.request_id.clone(), it)).collect()
 }
 
-/// Creates a key, and returns the input that encrypts under it.
+/// Creates a key, and returns an input that names it and an input that encrypts under it.
 async fn new_key(cluster: &Cluster, node: usize) -> (Value, Value) {
     let created = cluster.kms(node, "CreateKey", json!({})).await.unwrap();
     let id = &created["KeyMetadata"]["KeyId"];
@@ -61,7 +61,7 @@ async fn no_operation_commits_outside_the_leader() {
             None => unaudited.push(op.name),
         }
     }
-    // Without a token, nobody is known to have called it.
+    // Without an identity token, this call has no known caller, and is not audited.
     assert_eq!(unaudited, ["AssumeRoleWithWebIdentity"]);
     let follower = cluster.nodes[1].server.core().unwrap();
     let changes = Changes::default().put_outbox(&"0".repeat(36), b"");

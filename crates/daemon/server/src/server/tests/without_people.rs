@@ -1,4 +1,4 @@
-//! Secrets that come late, are wrong, or are not wanted.
+//! Tests of auto-unseal with secrets that arrive late, are wrong, or must not be used.
 
 use std::collections::VecDeque;
 use std::sync::atomic::AtomicUsize;
@@ -8,10 +8,10 @@ use strongroom_key_protocol::command::UnsealOutcome;
 use super::*;
 use crate::server::{Fetching, Secrets};
 
-/// Longer than the pause after a secret that did not come.
+/// Longer than the pause after a failure to fetch a secret.
 const SOON: Duration = Duration::from_secs(2);
 
-/// Answers as it is told, and then with the right secret.
+/// A source of secrets that returns the scripted `answers`, and then the right secret.
 #[derive(Default)]
 struct Told {
     answers: Lock<VecDeque<Result<[u8; 32], &'static str>>>,
@@ -41,7 +41,7 @@ impl Secrets for Told {
     }
 }
 
-/// A service that `secrets` unseal.
+/// Starts a server that is unsealed with `secrets`.
 async fn serve(secrets: &Arc<Told>) -> (tempfile::TempDir, Arc<Server>, Cores) {
     let temporary = tempfile::tempdir().unwrap();
     let folder = Folder::create(&temporary.path().join("data"), Kind::Server).unwrap();
@@ -100,7 +100,7 @@ async fn what_an_operator_sealed_stays_so_until_one_unseals_it() {
     let progress = server.unseal(&boxed).await.unwrap();
     assert_eq!(progress.outcome, UnsealOutcome::Opened);
     assert!(server.core().is_some());
-    // From now on it goes by itself again.
+    // After an operator has unsealed the server, auto-unseal works again.
     cores.end(2);
     assert!(within(LONG, || secrets.asked() == 2).await);
     assert_opens(&server).await;

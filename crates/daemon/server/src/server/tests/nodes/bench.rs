@@ -29,12 +29,12 @@ use crate::accounts::{self, NewAccount};
 use crate::protocol::{self, Channel, Peer, Reply, Request};
 use crate::server::{Server, Unsealing};
 
-/// Short, so that tests which wait for its end are.
+/// The lease is short, so that tests which wait for it to expire are fast.
 const LEASE: Duration = Duration::from_secs(3);
 
 pub(super) struct Cluster {
     shared: MemoryShared,
-    /// The first leads.
+    /// The first node is the initial leader.
     pub(super) nodes: Vec<Node>,
     root: NewAccount,
 }
@@ -42,12 +42,12 @@ pub(super) struct Cluster {
 pub(super) struct Node {
     pub(super) server: Arc<Server>,
     pub(super) view: Arc<View>,
-    /// Carries what other nodes send to this one.
+    /// The task that relays connections from other nodes to this node.
     pub(super) relay: JoinHandle<()>,
     _folder: tempfile::TempDir,
 }
 
-/// The shared store as one node is shown it.
+/// The shared store as one node sees it.
 pub(super) struct View(Mutex<MemoryShared>);
 
 impl View {
@@ -55,7 +55,8 @@ impl View {
         self.0.lock().unwrap().clone()
     }
 
-    /// From now on shows a separate store that has the present content.
+    /// From now on, shows the node a separate copy of the shared store, which gets no further
+    /// commits of the other nodes.
     pub(super) async fn fork(&self) {
         let (original, fork) = (self.shown(), MemoryShared::default());
         let mut feed = original.watch(0);
@@ -204,7 +205,8 @@ impl Cluster {
         Node::start(&self.shared, file, Some(&seal)).await
     }
 
-    /// Calls KMS at a node as the account's root: the answer, or the name of the error.
+    /// Calls KMS at a node as the account's root user. Returns the response, or the name of the
+    /// error.
     pub(super) async fn kms(
         &self,
         node: usize,
@@ -222,7 +224,8 @@ impl Cluster {
         }
     }
 
-    /// Sends a signed request, unless the service speaks neither JSON nor Query. Query has no input.
+    /// Sends a signed request, or returns `None` if the service speaks neither JSON nor Query. A
+    /// Query request is sent without `input`.
     pub(super) async fn send(
         &self,
         node: usize,
@@ -279,7 +282,7 @@ impl Cluster {
     }
 }
 
-/// Connects whoever arrives at `public` to `target`, until it is dropped.
+/// Relays each connection to `public` to `target`, until the future is dropped.
 async fn relay(public: TcpListener, target: SocketAddr) {
     let mut connections = JoinSet::new();
     while let Ok((mut outer, _)) = public.accept().await {
