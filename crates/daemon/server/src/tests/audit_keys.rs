@@ -43,7 +43,7 @@ fn stored(bench: &Bench, signs: AuditKeyUse) -> Vec<Stored<AuditKeyRecord>> {
     keys
 }
 
-/// The files beside the log, with the public halves they hold.
+/// Returns the key files beside the log, each with the public key that it holds.
 fn published(bench: &Bench) -> Vec<(PathBuf, Vec<u8>)> {
     let files = std::fs::read_dir(bench.log().join("keys")).unwrap();
     let mut paths: Vec<_> = files.map(|file| file.unwrap().path()).collect();
@@ -61,7 +61,8 @@ fn published(bench: &Bench) -> Vec<(PathBuf, Vec<u8>)> {
     paths.into_iter().map(read).collect()
 }
 
-/// Whether what was signed is what the file of its key vouches for.
+/// Returns whether the published file of the signing key verifies `signed` as the checkpoint for
+/// `sequence`.
 fn is_vouched_for(bench: &Bench, signed: &Signature, sequence: u64) -> bool {
     let name = format!("{}.pem", hex::encode(&signed.key));
     let all = published(bench);
@@ -102,7 +103,8 @@ async fn a_service_that_was_taken_over_gets_no_earlier_checkpoint() {
     let keys = &bench.core.audit_keys;
     keys.sign_checkpoint([9; 16], 1, LINK).await.unwrap();
     assert_eq!(sign(&bench, 7).await, Err(refused));
-    // Nor by a new key, nor once the service started again.
+    // The sequence number is also refused with a new signing key, and after the service has
+    // restarted.
     let mut bench = bench;
     lose_tokens(&bench).await;
     look_after_both(&bench).await;
@@ -133,7 +135,7 @@ async fn the_keys_outlive_the_service_and_the_domain_key() {
     let rotated = sign(&bench, 3).await.unwrap();
     assert_eq!(rotated.key, first.key);
     assert!(is_vouched_for(&bench, &rotated, 3));
-    // RSASSA-PKCS1-v1_5 is deterministic: the key is the same.
+    // RSASSA-PKCS1-v1_5 is deterministic, so an equal signature shows that the key is the same.
     let again = bench.core.audit_keys.sign_digest(now, MESSAGE).await;
     assert_eq!(again, digest);
 
@@ -147,7 +149,8 @@ fn tokens(bench: &Bench) -> Vec<Vec<u8>> {
     all.filter_map(|stored| stored.record.token).collect()
 }
 
-/// Makes every token one that the key process does not open.
+/// Corrupts the token (the encrypted private key) of every audit key, so that the key process
+/// cannot open it.
 async fn lose_tokens(bench: &Bench) {
     let records = &bench.core.records;
     for Stored { version, record } in records.list_audit_keys().unwrap() {
@@ -256,7 +259,8 @@ async fn the_oldest_digest_key_makes_room_for_a_new_one() {
     assert!(sign(&bench, 1).await.is_ok());
 }
 
-/// The fingerprints of the keys that are told for a period of days.
+/// Returns the fingerprints of the digest keys that are listed for a period, given in days after
+/// `start`.
 fn told(bench: &Bench, start: UnixMillis, days: (u32, u32)) -> Vec<String> {
     let at = |days| start.plus(days * DAY);
     let keys = bench.core.audit_keys.public_keys(at(days.0), at(days.1));
@@ -280,7 +284,7 @@ async fn a_digest_is_signed_by_the_key_of_its_time() {
         let time = start.plus(day * DAY);
         let signed = keys.sign_digest(time, MESSAGE).await.unwrap();
         assert_eq!(&signed.fingerprint, expected, "{day}");
-        // Who asks for the keys of that time finds it, and it verifies.
+        // The signing key is among the keys listed for that time, and it verifies the signature.
         assert!(told(&bench, start, (day, day)).contains(&signed.fingerprint));
         let public = public_half(&bench, &signed.fingerprint);
         let scheme = Scheme::Rsa(RsaPadding::Pkcs1, Hash::Sha256);
@@ -296,7 +300,7 @@ async fn a_digest_is_signed_by_the_key_of_its_time() {
         let told = told(&bench, start, days);
         assert_eq!(told.iter().collect::<Vec<_>>(), expected, "{days:?}");
     }
-    // A month after its end nothing is signed with the first any more, but it is still told.
+    // A month after its end, the first key signs nothing any more, but it is still listed.
     bench.clock.run(33 * DAY);
     look_after_both(&bench).await;
     let late = keys.sign_digest(start, MESSAGE).await.unwrap();

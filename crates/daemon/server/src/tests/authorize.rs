@@ -36,7 +36,7 @@ fn deny(actions: impl Into<Value>) -> Value {
     json!({"Effect": "Deny", "Action": actions.into(), "Resource": "*"})
 }
 
-/// The statement for these principals only.
+/// Returns `statement` with these AWS principals.
 fn to(principals: impl Into<Value>, mut statement: Value) -> Value {
     statement["Principal"] = json!({"AWS": principals.into()});
     statement
@@ -62,7 +62,7 @@ fn inline(statements: &Value) -> PoliciesRecord {
     }
 }
 
-/// Policies with these of AWS's attached.
+/// Returns policies that consist of the AWS managed policy `name`.
 fn attached(name: &str) -> PoliciesRecord {
     PoliciesRecord {
         attached: vec![PolicyReference::Aws(name.to_owned())],
@@ -77,7 +77,7 @@ fn tag(key: &str, value: &str) -> TagRecord {
     }
 }
 
-/// People and keys on a bench.
+/// Helpers that create identities and keys on a bench.
 impl Bench {
     /// A new user of `account`, tagged team=blue.
     async fn add_user(&self, account: &str, name: &str, policies: PoliciesRecord) -> Caller {
@@ -90,7 +90,8 @@ impl Bench {
         self.user_of(account, name)
     }
 
-    /// A session of a new role, with session policies if `session` is one. The session is named `s`.
+    /// Creates a role, and returns a session of it named `s`. `session` has the statements of its
+    /// session policy, if any.
     async fn add_session(
         &self,
         account: &str,
@@ -127,13 +128,13 @@ impl Bench {
         self.core.records.commit(changes).await.unwrap();
     }
 
-    /// The ARN of a new key of the account that calls are made in.
+    /// Creates a key in the bench's default account, and returns its ARN.
     async fn add_key(&self, input: Value) -> String {
         let made = self.call("CreateKey", &input).await.unwrap();
         made["KeyMetadata"]["Arn"].as_str().unwrap().to_owned()
     }
 
-    /// Gives a key this policy, whatever it means for whom.
+    /// Sets the policy of `key`, bypassing the lockout safety check.
     async fn put_policy(&self, key: &str, statements: &Value) {
         let input = json!({
             "KeyId": key, "Policy": policy(statements), "BypassPolicyLockoutSafetyCheck": true,
@@ -141,7 +142,7 @@ impl Bench {
         self.call("PutKeyPolicy", &input).await.unwrap();
     }
 
-    /// Carries out a call that a service passes on for `caller`.
+    /// Makes a call that S3 passes on for `caller`.
     async fn call_via(
         &self,
         caller: &Caller,
@@ -159,7 +160,7 @@ impl Bench {
     }
 }
 
-/// The end of a call: the exception's name and its text.
+/// Reduces the result of a call to success, or the exception's name and message.
 fn end(answer: Result<Value, Refusal>) -> Result<(), (&'static str, String)> {
     match answer {
         Ok(_) => Ok(()),
@@ -170,7 +171,7 @@ fn end(answer: Result<Value, Refusal>) -> Result<(), (&'static str, String)> {
     }
 }
 
-/// The end of a call, by the exception's name.
+/// Reduces the result of a call to success, or the exception's name.
 fn name(answer: Result<Value, Refusal>) -> Result<(), &'static str> {
     end(answer).map_err(|(name, _)| name)
 }

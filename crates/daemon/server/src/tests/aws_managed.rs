@@ -6,7 +6,7 @@ use strongroom_policy::{Caller, CallerKind, Case, Effect, MapContext, Resource, 
 
 use crate::services::operations;
 
-/// Reads secret values, unlike the other read-only policies.
+/// The one read-only policy that can read secret values.
 const SECRETS_CLIENT: &str = "AWSSecretsManagerClientReadOnlyAccess";
 
 /// Whether the policy allows `action` on everything.
@@ -88,13 +88,15 @@ fn policies_for_reading_allow_no_change() {
     assert!(for_reading.len() > 30);
     for op in operations().filter(|op| op.audit != AuditClass::Read) {
         for policy in &for_reading {
-            // IssueCertificate needs this besides its own action, to return the certificate.
+            // Ignore GetCertificate, a read action. IssueCertificate needs it besides its own
+            // action, to return the certificate.
             let mut actions = op
                 .actions
                 .iter()
                 .filter(|it| **it != "acm-pca:GetCertificate");
             let may = actions.any(|action| allows(policy, action));
-            // AWS counts sessions of one's own and reports on an account among what is only read.
+            // AWS's read-only policies allow GetSessionToken, and IAM's operations that generate
+            // reports.
             let is_harmless = op.name == "GetSessionToken"
                 || op.service.name == "iam" && op.name.starts_with("Generate");
             assert!(!may || is_harmless, "{}: {}", policy.name, op.name);

@@ -7,7 +7,7 @@ use crate::workbench::Bench;
 
 const ACCOUNT: &str = "000000000000";
 
-/// Checks who is told to have issued the session of a federated user.
+/// Checks the issuer that the audit log names for the session of a federated user.
 fn check(bench: &Bench, of: SessionOf, principal_id: &str, arn: &str) {
     let caller = bench.caller_of(bench.session(of, "fed"));
     let told = session(&caller).unwrap();

@@ -20,7 +20,7 @@ fn tags(material: &[u8]) -> Value {
     ])
 }
 
-/// Makes a key with this material: the service that has it.
+/// Returns a new development bench with a key that has this material.
 async fn with_key(region: &str, spec: &str, usage: &str, material: &[u8]) -> Bench {
     let bench = Bench::for_development().await;
     let input = json!({"KeySpec": spec, "KeyUsage": usage, "Tags": tags(material)});
@@ -56,7 +56,8 @@ async fn tags_give_a_key_pair_of_every_spec_its_private_key() {
     let dsa = MlDsaKeyPair::generate(MlDsaLevel::MlDsa65);
     let rsa_pkcs8 = rsa.to_pkcs8();
     let (p256, p256_public) = ec(Curve::P256);
-    // What a PrivateKeyInfo holds is the older form of RSA's and of curves' private keys.
+    // A PrivateKeyInfo wraps the older format of RSA and EC private keys (PKCS #1, SEC 1), which
+    // starts at these offsets.
     let older = [
         (26, rsa_pkcs8.expose(), rsa.public_spki()),
         (29, &p256, p256_public.clone()),
@@ -138,7 +139,7 @@ async fn a_key_with_the_same_id_and_material_decrypts_what_another_server_encryp
         .await
         .unwrap();
     assert_eq!(opened["Plaintext"], STANDARD.encode("hello"));
-    // From then on it is a key like others.
+    // After its creation, the key behaves like any other.
     other
         .call("RotateKeyOnDemand", &json!({"KeyId": ID}))
         .await

@@ -16,7 +16,7 @@ use crate::workbench::Bench;
 const ACCOUNTS: [&str; 2] = ["000000000000", "111122223333"];
 const NAMES: u64 = 12;
 
-/// The next of a series of numbers that is the same each time.
+/// Returns the next number of a deterministic pseudo-random series.
 fn next(seed: &mut u64) -> u64 {
     *seed = seed
         .wrapping_mul(6_364_136_223_846_793_005)
@@ -24,7 +24,8 @@ fn next(seed: &mut u64) -> u64 {
     *seed >> 33
 }
 
-/// Creates a user or role of one of a few names, or deletes or renames the one that has it.
+/// Picks one of a few names by `number`. Creates a user or role with that name, or deletes or
+/// renames the existing one.
 async fn change(bench: &Bench, account: &str, number: u64) {
     let name = format!("n{}", number % NAMES);
     let renamed = format!("n{}", number / NAMES % NAMES);
@@ -52,7 +53,7 @@ async fn change(bench: &Bench, account: &str, number: u64) {
         },
     };
     if let Some(changes) = changes {
-        // What conflicts with another change does not happen.
+        // A conflict with a concurrent change is expected, and is ignored.
         let _ = records.commit(changes).await;
     }
 }
@@ -98,7 +99,8 @@ async fn counts_are_those_of_the_records_whatever_happens() {
         let changes = numbers.iter().map(async |number| {
             let account = ACCOUNTS[usize::from(number % 5 == 0)];
             if number % 7 == 0 {
-                // Counted in the middle of changes, which may or may not be seen.
+                // Also count while changes are running. That count may or may not include them, so
+                // it is not checked.
                 let account = account.parse().unwrap();
                 let records = &bench.core.records;
                 let counted = records.count_entities::<UserRecord>(&account).await;
@@ -117,7 +119,7 @@ async fn counts_are_those_of_the_records_whatever_happens() {
             .await
             .unwrap();
         if round % 100 == 99 {
-            // Another process finds the records, and counts of its own.
+            // After a restart, the counts are rebuilt from the records.
             bench.restart().await;
         }
     }
@@ -142,7 +144,7 @@ async fn a_commit_that_nobody_waits_for_is_counted() {
     });
     assert!(begun.await);
     drop(commit);
-    // Commits follow one another.
+    // Commits complete in order, so this empty commit waits for the dropped one.
     records.commit(Changes::default()).await.unwrap();
     assert_eq!(counted().await.unwrap(), 1);
 }

@@ -13,7 +13,7 @@ const AWAY: &str = "111122223333";
 const ROOT: &str = "arn:aws:iam::111122223333:root";
 const USER: &str = "arn:aws:iam::111122223333:user/u";
 
-/// A grant as versions without users and without the index by grantee wrote it.
+/// Returns a grant as it was written by versions that had neither users nor the index by grantee.
 fn old_grant(key: &KeyName, number: usize, grantee: &str) -> GrantRecord {
     let mut id = [0; 32];
     id[..8].copy_from_slice(&number.to_be_bytes());
@@ -72,7 +72,8 @@ async fn grants_older_than_the_index_count_after_the_migration() {
     let refused = bench.call_as(AWAY, "DescribeKey", &describe).await;
     assert_eq!(refused, Err("AccessDeniedException"));
 
-    // An interrupted migration has indexed some. One that is not indexed can still be revoked.
+    // Simulate an interrupted migration that has indexed one grant. A grant that is not yet indexed
+    // can still be revoked.
     let records = &bench.core.records;
     let grant = old_grant(&key, 0, ROOT);
     let changes = Changes::default().put_grantee(&grant);

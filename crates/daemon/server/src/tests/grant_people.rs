@@ -44,7 +44,7 @@ pub(super) async fn user(bench: &Bench, account: &str, name: &str, policies: &[&
     Made { arn, id }
 }
 
-/// Makes a role; a boundary allows nothing of KMS.
+/// Creates a role. `boundary` names the AWS managed policy that is its permissions boundary.
 pub(super) async fn role(
     bench: &Bench,
     account: &str,

@@ -145,7 +145,7 @@ async fn a_name_with_the_same_terms_is_the_same_grant() {
     }
 }
 
-/// A set has no order, and clients send it in any.
+/// The operations of a grant are a set, which clients may send in any order.
 #[tokio::test]
 async fn a_named_grant_has_one_id_whatever_the_order_and_also_when_it_is_made_again() {
     let granting = Granting::new(json!({})).await;
@@ -172,7 +172,7 @@ async fn a_named_grant_has_one_id_whatever_the_order_and_also_when_it_is_made_ag
     assert_ne!(other["GrantId"], made["GrantId"]);
 }
 
-/// Older named grants have random IDs too.
+/// Earlier versions gave named grants random IDs, like grants without a name.
 #[tokio::test]
 async fn a_named_grant_of_an_earlier_version_is_found() {
     let granting = Granting::new(json!({})).await;
@@ -196,7 +196,7 @@ async fn a_named_grant_of_an_earlier_version_is_found() {
     assert_eq!(renewed["GrantId"], made["GrantId"]);
 }
 
-/// The token of a grant that has ended is of no use, and of none again until the same grant is made anew.
+/// The token of a revoked grant is useless, until an identical grant is created again.
 #[tokio::test]
 async fn the_token_of_a_revoked_grant_lets_nobody_do_anything() {
     let granting = Granting::new(json!({})).await;
@@ -226,7 +226,7 @@ async fn the_token_of_a_revoked_grant_lets_nobody_do_anything() {
     let revoke = json!({"KeyId": granting.key, "GrantId": made["GrantId"]});
     granting.bench.call("RevokeGrant", &revoke).await.unwrap();
     assert_eq!(open().await, denied("kms:Decrypt"));
-    // With the same name and other terms it is another grant.
+    // A grant with the same name but other terms is another grant, so the token stays useless.
     let narrow = json!({"Name": "n", "GranteePrincipal": dave.arn, "Operations": ["DescribeKey"]});
     granting.create(narrow).await.unwrap();
     assert_eq!(open().await, denied("kms:Decrypt"));
@@ -548,7 +548,7 @@ async fn every_operation_takes_the_tokens_that_grants_had_and_no_others() {
     assert_eq!(refused, Err("DryRunOperationException"));
     assert_eq!(granting.count(), 1);
     granting.bench.call("RevokeGrant", &revoke).await.unwrap();
-    // To whom may do it anyway, the token of a grant that has ended does no harm.
+    // The token of a revoked grant does not fail a call that the caller may make anyway.
     granting.bench.call("DescribeKey", &describe).await.unwrap();
     let token = json!({"GrantToken": made["GrantToken"]});
     let refused = granting.bench.call("RetireGrant", &token).await;

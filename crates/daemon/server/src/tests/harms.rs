@@ -1,4 +1,5 @@
-//! Whatever changes something declares its harm, so that no route to a harm is silent.
+//! Tests that every operation that changes something declares its harms: the security events that
+//! it can cause. No way to cause such an event may go without a notification.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -30,7 +31,8 @@ fn no_routine_declaration_hides_an_urgent_one() {
 
 #[test]
 fn every_change_of_an_identity_is_judged_by_who_administers_after_it() {
-    // These add no permission, tag or name that a policy of a user or role can depend on.
+    // These operations add no permission, tag or name that a policy of a user or role can depend
+    // on.
     let exempt = [
         "AddRoleToInstanceProfile",
         "CreateGroup",

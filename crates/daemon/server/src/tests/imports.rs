@@ -33,7 +33,7 @@ struct Parameters {
 }
 
 impl Parameters {
-    /// The material wrapped, as members of ImportKeyMaterial.
+    /// Wraps `material`, and returns the members of ImportKeyMaterial.
     fn wrap(&self, material: &[u8]) -> Value {
         let wrapped = oaep_encrypt(&self.public, OaepHash::Sha256, material)
             .ok()
@@ -46,7 +46,7 @@ impl Parameters {
     }
 }
 
-/// `base` with the members of `more`; null removes one.
+/// Returns `base` with the members of `more`. A null value removes the member.
 fn with(mut base: Value, more: Value) -> Value {
     let members = base.as_object_mut().unwrap();
     for (name, value) in more.as_object().unwrap() {
@@ -132,7 +132,8 @@ impl<'b> Importing<'b> {
         }
     }
 
-    /// Imports with these members, too; the KeyMaterialId that is answered.
+    /// Imports `material` with the additional members of `more`, and returns the KeyMaterialId of
+    /// the response.
     async fn import_in(&self, region: &str, material: &[u8], more: Value) -> Value {
         let wrapped = self.parameters(region).await.wrap(material);
         let answer = self
@@ -166,7 +167,7 @@ impl<'b> Importing<'b> {
         listed["Rotations"].as_array_mut().unwrap().split_off(0)
     }
 
-    /// Of every material: KeyMaterialState and ImportState.
+    /// Returns the KeyMaterialState and the ImportState of each material.
     async fn states(&self, region: &str) -> Vec<(String, String)> {
         let text = |value: &Value| value.as_str().unwrap().to_owned();
         let states = self.listed(region).await;
@@ -369,7 +370,8 @@ async fn material_that_is_not_what_was_asked_for() {
         key.check("ImportKeyMaterial", input, (exception, &wanted))
             .await;
     }
-    // Their texts name the id of material that is not the key's.
+    // These messages include the ID of the new material, which the test does not know, so only a
+    // part is compared.
     for (more, exception, between) in [
         (
             new_type(),
@@ -630,7 +632,8 @@ async fn new_material_waits_for_its_rotation() {
     let first = key.import(&[1; 32], new_type()).await;
     key.check("RotateKeyOnDemand", json!({}), none).await;
     let sealed = key.encrypt().await;
-    // It expires before it is rotated to, and not until then is it given up.
+    // The pending material passes its expiry date before the rotation, but is deleted only once the
+    // rotation has made it current.
     let second = key.import(&[2; 32], with(until(2), new_type())).await;
     assert_eq!(key.states(HOME).await, pairs(&[CURRENT, PENDING]));
     assert_eq!(key.metadata(HOME).await["CurrentKeyMaterialId"], first);
@@ -650,7 +653,7 @@ async fn new_material_waits_for_its_rotation() {
     for ciphertext in [sealed, key.encrypt().await] {
         assert_eq!(key.try_decrypt(HOME, &ciphertext).await, Ok(json!("QUJD")));
     }
-    // All materials must be there.
+    // The key is enabled only when all of its materials are imported.
     key.delete(HOME, &first).await;
     key.delete(HOME, &second).await;
     key.import(&[1; 32], json!({})).await;
@@ -790,7 +793,7 @@ async fn pending_material_of_related_keys_goes_with_the_primarys_and_waits_for_n
     key.call("RotateKeyOnDemand", json!({})).await;
 }
 
-/// A ciphertext in whose bytes 5 to 37, where its KeyMaterialId is, stands another.
+/// Returns `ciphertext` with its KeyMaterialId, in bytes 5 to 37, replaced by `material`.
 fn forged(ciphertext: &Value, material: &Value) -> Value {
     let mut bytes = STANDARD.decode(ciphertext.as_str().unwrap()).unwrap();
     let id = hex::decode(material.as_str().unwrap()).unwrap();
@@ -863,7 +866,7 @@ async fn an_import_without_description_keeps_the_last_one() {
         key.import(&[1; 32], more).await;
         assert_eq!(described_as().await, wanted);
     }
-    // Of pending material, too.
+    // Pending material keeps its description too.
     key.import(&[2; 32], with(new_type(), described("next")))
         .await;
     key.import(&[2; 32], json!({})).await;
@@ -900,7 +903,7 @@ async fn pending_material_enables_a_disabled_key_that_has_all_other() {
             assert_eq!(opened, Ok(json!("QUJD")), "{region}");
         }
     }
-    // But not one whose other material is missing.
+    // Pending material does not enable a key that lacks one of its other materials.
     key.delete(HOME, &first).await;
     key.import(&[3; 32], new_type()).await;
     assert_eq!(key.state(HOME).await, "PendingImport");
@@ -931,7 +934,7 @@ async fn the_date_is_shown_while_any_material_is_there() {
     check(None, Some(stays), "PendingImport").await;
     key.import(&[2; 32], until(30)).await;
     check(Some(30), Some(expires), "Enabled").await;
-    // Only what is in use counts.
+    // The expiry of pending material does not count, because it is not in use yet.
     key.import(&[3; 32], with(until(5), new_type())).await;
     check(Some(30), Some(expires), "Enabled").await;
 }
@@ -943,7 +946,8 @@ async fn cloudwatch_tells_how_long_the_first_material_lasts() {
     key.import(&[1; 32], until(1)).await;
     bench.run(Duration::ZERO).await;
     for _ in 0..4 {
-        // Twice in each minute, of which the first one is not known to be whole.
+        // Tick twice a minute. The first minute gets no datapoint, because it is not known to be
+        // complete.
         series::tick(&bench.core, &bench.core.measurements)
             .await
             .unwrap();

@@ -20,10 +20,11 @@ const ATTRIBUTES: Attributes<'static> = Attributes {
     wrapping: None,
 };
 
-/// Six megabytes, where the sockets have room for one.
+/// Enough calls for six megabytes, while the sockets buffer one megabyte.
 const CALLS: usize = 1500;
 
-/// More at once than the sockets have room for, in both directions: neither side may wait for the other.
+/// More is sent at once than the sockets can buffer, in both directions, so the two sides must not
+/// block on each other.
 #[tokio::test]
 async fn a_flood_of_calls_is_answered_to_the_last() {
     let bench = Bench::new().await;
@@ -83,7 +84,7 @@ async fn one_call_more_than_may_wait_is_refused() {
     call().await.unwrap();
 }
 
-/// Nothing of it is sent, and the next call is.
+/// No part of the oversized call is sent, and the next call still reaches the key process.
 #[tokio::test]
 async fn a_call_that_is_too_long_is_refused() {
     let bench = Bench::new().await;

@@ -75,7 +75,7 @@ async fn no_other_name_makes_one() {
 #[tokio::test]
 async fn the_root_may_look_and_nothing_else() {
     let bench = Bench::new().await;
-    // Use makes the key, though the policy then refuses the use.
+    // The first use creates the key, although its policy then refuses that use.
     let input = json!({"KeyId": "alias/aws/s3", "Plaintext": "QUJD"});
     assert_eq!(
         bench.call("Encrypt", &input).await,

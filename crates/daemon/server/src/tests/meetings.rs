@@ -1,5 +1,7 @@
-//! Changes that meet, every one with every other and at every step: each pair has to end as if one had come after the
-//! other, for its callers, for whoever looks in between, and in the store.
+//! Tests of concurrent changes. In a *meeting*, a second act (the guest) starts at one step of a
+//! first act (the host); a step is a read of the store or a commit. Each pair of acts meets at
+//! every step. It must end as if one act had run after the other: for both callers, for a reader in
+//! between, and in the store.
 
 mod clock;
 mod keys;
@@ -17,7 +19,8 @@ use strongroom_workbench::meeting::Crossing;
 
 use crate::workbench::Bench;
 
-/// Something that happens, with an input in which `{NAME}` stands for a name of the scene.
+/// A call or other event that takes part in a meeting. In its input, `{NAME}` stands for a value in
+/// the scene's `names`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     /// A call of KMS by the root.
@@ -26,13 +29,13 @@ enum Act {
     User(&'static str, &'static str),
     /// A call of IAM by the root.
     Iam(&'static str, &'static str),
-    /// The timers do what is due.
+    /// A run of the key timers that are due.
     Timers,
-    /// All of these, one after another.
+    /// The listed acts, one after another.
     All(&'static [Act]),
 }
 
-/// What acts are about, made anew for each meeting.
+/// The resources and callers that the acts use. Each meeting gets a new scene.
 struct Scene {
     bench: Arc<Bench>,
     names: Vec<(&'static str, String)>,
@@ -48,7 +51,8 @@ impl Scene {
         })
     }
 
-    /// A text that is the same in every scene.
+    /// Replaces this scene's values in `text` by their names, so that texts of different scenes can
+    /// be compared.
     fn hide(&self, text: &str) -> String {
         let names = self.names.iter();
         names.fold(text.to_owned(), |text, (name, value)| {
@@ -61,7 +65,7 @@ impl Scene {
         &found.unwrap().1
     }
 
-    /// What came of it, as its caller is told.
+    /// Performs `act`, and returns its result as the caller sees it.
     async fn perform(&self, act: Act) -> String {
         let Act::All(acts) = act else {
             return self.perform_one(act).await;
@@ -119,19 +123,20 @@ fn told(refusal: &Refusal) -> String {
 struct End {
     first: String,
     second: String,
-    /// What there was when the second one was answered.
+    /// The stored state when the second act returned.
     meanwhile: String,
     finally: String,
 }
 
-/// A kind of scene: who makes it, and what there is to see of it.
+/// A kind of scene: `set` creates it, and `look` describes its stored state.
 trait Stage {
     async fn set(bench: &Arc<Bench>) -> Scene;
 
     fn look(scene: &Scene) -> String;
 }
 
-/// What there is in the end: whatever the timers were kept from, they do at their next tick.
+/// Returns the final state. The timers run once more, because work that the meeting kept them from
+/// is done at their next tick.
 async fn end_of<S: Stage>(scene: &Scene) -> String {
     timers::run_due_key_timers(&scene.bench.core).await;
     S::look(scene)
@@ -148,7 +153,8 @@ async fn first_then_second<S: Stage>(bench: &Arc<Bench>, first: Act, second: Act
     }
 }
 
-/// Whoever is told how the second act ended may look before the first one has taken effect, or after it.
+/// Runs the acts in reverse order, and returns both valid endings: the second act's caller may read
+/// the state before the first act takes effect, or after it.
 async fn second_then_first<S: Stage>(bench: &Arc<Bench>, first: Act, second: Act) -> [End; 2] {
     let scene = S::set(bench).await;
     let (second, early) = (scene.perform(second).await, S::look(&scene));
@@ -162,7 +168,8 @@ async fn second_then_first<S: Stage>(bench: &Arc<Bench>, first: Act, second: Act
     })
 }
 
-/// Has `second` come at every step of `first`: what is wrong, and at how many steps it came.
+/// Starts `second` at each step of `first`, and adds to `wrong` each ending that no serial order
+/// gives. Returns the number of steps.
 async fn meet<S: Stage + 'static>(
     bench: &Arc<Bench>,
     crossing: &Crossing,
@@ -199,7 +206,7 @@ async fn meet<S: Stage + 'static>(
     unreachable!("every call ends")
 }
 
-/// Has every one of `guests` come at every step of each of `hosts`.
+/// Lets each of `guests` meet each of `hosts` at every step.
 async fn check<S: Stage + 'static>(hosts: &[Act], guests: &[Act]) {
     let crossing = Arc::new(Crossing::default());
     let bench = Arc::new(Bench::on(Arc::clone(&crossing) as _).await);

@@ -24,7 +24,7 @@ async fn limited(written: Value) -> Bench {
     bench
 }
 
-/// How many of so many calls get through.
+/// Makes `calls` calls, and returns how many were not throttled.
 async fn let_through(bench: &Bench, operation: &str, input: &Value, calls: usize) -> usize {
     let mut through = 0;
     for _ in 0..calls {
@@ -47,7 +47,7 @@ async fn a_quota_lets_so_many_calls_a_second_through() {
     let pair = json!({"KeyId": absent, "KeyPairSpec": "SM2"});
     let other_pair = json!({"KeyId": absent, "KeyPairSpec": "RSA_2048"});
     for _ in 0..3 {
-        // Everything with symmetric keys counts together, and calls that fail count too.
+        // All operations with symmetric keys share one quota, and calls that fail count too.
         assert_eq!(let_through(&bench, "GenerateRandom", &random, 2).await, 2);
         assert_eq!(
             let_through(&bench, "Encrypt", &json!({"KeyId": absent}), 3).await,
@@ -64,7 +64,7 @@ async fn a_quota_lets_so_many_calls_a_second_through() {
         );
         assert_eq!(let_through(&bench, "ListKeys", &nothing, 1).await, 0);
         assert_eq!(let_through(&bench, "ListAliases", &nothing, 9).await, 9);
-        // Other Regions and accounts have their own.
+        // Other Regions and accounts have their own quotas.
         let elsewhere = bench.call_in("eu-west-1", "GenerateRandom", &random).await;
         assert!(elsewhere.is_ok());
         let other = bench

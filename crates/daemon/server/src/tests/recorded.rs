@@ -15,9 +15,10 @@ use crate::services::{operations, services};
 
 mod events;
 
-/// Where it is decided what is recorded of each service's operations.
+/// The folder with a file for each service that lists the members which the audit log records of
+/// its operations.
 const DECIDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/recorded");
-/// What stands in everything that must not be told, as text and as bytes.
+/// The marker that is put into every member that must not be recorded, as text and in base64.
 const CANARY: &str = "CANARY";
 const CANARY_BYTES: &str = "Q0FOQVJZ";
 
@@ -27,7 +28,8 @@ fn shapes(op: &Op) -> Option<&'static OperationModel> {
     known.find(|known| known.name == op.name)
 }
 
-/// Members that sound as if they opened something: where a page goes on, whom a token is about, what credentials are called.
+/// Members whose names look like secrets but are not, such as pagination tokens, a token's subject
+/// and the names of credentials.
 const HARMLESS: &[&str] = &[
     "ClientRequestToken",
     "ContinuationToken",
@@ -45,7 +47,7 @@ const HARMLESS: &[&str] = &[
     "SubjectFromWebIdentityToken",
 ];
 
-/// Whether a member with this name holds what opens something.
+/// Returns whether a member with this name holds a secret.
 fn is_secret(name: &str) -> bool {
     let words = [
         "Assertion",
@@ -58,7 +60,7 @@ fn is_secret(name: &str) -> bool {
     !HARMLESS.contains(&name) && words.iter().any(|word| name.contains(word))
 }
 
-/// A value with every member there is.
+/// Returns a value of `model` with every member set, and a canary in each secret member.
 fn filled(model: &Model, name: &str) -> Json<'static> {
     let inner = if is_secret(name) { CANARY } else { "text" };
     match &model.kind {
@@ -100,7 +102,8 @@ fn names(told: &Value) -> String {
     found.into_iter().collect::<Vec<_>>().join(" ")
 }
 
-/// What is recorded of the operations of `service`, an input or answer a line.
+/// Lists the members that are recorded for the operations of `service`, with one line for each
+/// input or response.
 fn recorded_of(service: &Service) -> String {
     let mut recorded = String::new();
     for op in operations().filter(|op| op.service == service) {
@@ -130,7 +133,8 @@ fn decisions(service: &Service) -> PathBuf {
     }
 }
 
-/// Whoever adds a member decides here whether it is recorded.
+/// A developer who adds a member must confirm, in the service's file of decisions, whether the
+/// audit log records it.
 #[test]
 fn what_is_recorded_was_decided() {
     for service in services() {

@@ -29,7 +29,7 @@ async fn a_replaced_key_policy_decides_at_once() {
         let policy = json!({"Version": "2012-10-17", "Statement": [statement]}).to_string();
         let put = json!({"KeyId": key, "Policy": policy});
         bench.call("PutKeyPolicy", &put).await.unwrap();
-        // Twice: the second time from memory.
+        // The second call uses the cached policy.
         for _ in 0..2 {
             let answer = bench.call("DescribeKey", &json!({"KeyId": key})).await;
             assert_eq!(answer.err(), expected, "{actions}");
@@ -60,7 +60,8 @@ async fn an_alias_names_its_new_key_at_once_and_none_when_it_is_gone() {
     }
 }
 
-/// A decision that is made on a new key and an old policy would be committed, for only the key is relied on.
+/// A reader must never see the new key record with the old policy while the caches are invalidated.
+/// A decision made on that pair would be committed, because a commit checks only the key's version.
 #[tokio::test]
 async fn whoever_reads_a_key_while_it_is_forgotten_finds_no_older_policy() {
     let bench = Bench::new().await;
@@ -101,7 +102,7 @@ async fn whoever_reads_a_key_while_it_is_forgotten_finds_no_older_policy() {
     };
     records.commit(write(Expect::Absent, "old")).await.unwrap();
     assert_eq!(read(), ["old", "old"]);
-    // A commit that the store has and the caches do not know of yet.
+    // Commit a change without invalidating the caches. The loop below invalidates them one by one.
     let changes = write(Expect::At(1), "new");
     records.commit_behind_the_caches(changes).await.unwrap();
     assert_eq!(read(), ["old", "old"]);

@@ -111,7 +111,8 @@ fn waiting(bench: &Bench) -> usize {
     timers.count(TimerKind::Rotation)
 }
 
-/// What the service noted that it did by itself: operation, key, whether it told more.
+/// Returns the audit records of the service's own actions: the operation, the key's ARN, and
+/// whether the record has details.
 fn events(bench: &Bench) -> Vec<(String, String, bool)> {
     let outbox = bench.core.records.outbox(None, 500).unwrap().entries;
     let records = outbox
@@ -216,7 +217,8 @@ async fn a_key_is_rotated_on_its_date_and_not_before() {
 
 #[tokio::test]
 async fn missed_dates_are_made_up_for_by_one_rotation() {
-    // The days that pass at once, the rotations then, the next date.
+    // Columns: the days that pass at once, the rotations after that, and the day of the next
+    // rotation.
     for (days, rotations, next) in [
         (89, 0, 90.0),
         (90, 1, 180.0),
@@ -258,7 +260,8 @@ async fn a_restart_forgets_no_rotation_and_a_jump_of_the_clock_makes_none() {
 
 #[tokio::test]
 async fn a_disabled_key_waits_and_catches_up_when_it_is_enabled() {
-    // The day when it is enabled again, the rotations then, the next date.
+    // Columns: the day on which the key is enabled again, the rotations after that, and the day of
+    // the next rotation.
     for (day, rotations, next) in [(50, 0, 90.0), (90, 1, 180.0), (200, 1, 270.0)] {
         let bench = Bench::new().await;
         let key = Turning::make(&bench, json!({})).await;
@@ -301,7 +304,8 @@ async fn a_key_pending_deletion_tells_of_no_plan_and_keeps_it() {
 async fn a_plan_changes_with_its_period_only() {
     let bench = Bench::new().await;
     let key = Turning::make(&bench, json!({})).await;
-    // One day before each call: the call, the next date then.
+    // A day passes before each call. Columns: the operation, its input, and the day of the next
+    // rotation after it.
     for (operation, input, next) in [
         ("DisableKeyRotation", json!({}), None),
         ("EnableKeyRotation", json!({}), Some(2.0 + 365.0)),

@@ -25,7 +25,7 @@ use strongroom_workbench::{DAY, unreadable_record};
 
 use crate::workbench::Bench;
 
-/// Where the clock of a bench starts: at a full hour.
+/// The initial time of a bench's clock, which is a full hour.
 const START: Minute = Minute(30_000_000);
 
 fn key(account: &str, number: usize) -> KeyName {
@@ -66,7 +66,7 @@ fn note(bench: &Bench, key: &KeyName, minute: i64, times: usize) {
     }
 }
 
-/// The series that the store does not have all of.
+/// Returns the series that have samples which are not yet stored.
 fn unstored(measurements: &Measurements) -> Vec<Series> {
     measurements.merge_counters();
     let copy = |series: &Series, _: &Buffered| series.clone();
@@ -75,7 +75,7 @@ fn unstored(measurements: &Measurements) -> Vec<Series> {
     all
 }
 
-/// What a series has, as minutes from the start with their counts.
+/// Returns the sample counts of a series, each with its minute after [`START`].
 fn counts(bench: &Bench, series: &Series, by_hour: bool) -> Vec<(i64, u64)> {
     let minutes = Minutes {
         from: Minute(0),
@@ -95,7 +95,7 @@ fn counts(bench: &Bench, series: &Series, by_hour: bool) -> Vec<(i64, u64)> {
 async fn counts_are_the_same_before_and_after_they_are_stored() {
     let mut bench = Bench::new().await;
     let (key, series) = (own(1), encrypts(&own(1)));
-    // Minutes on both sides of an hour's end, and of a day's.
+    // Minutes on both sides of the end of an hour, and one in the next day.
     for (minute, times) in [(0, 2), (59, 1), (60, 3), (16 * HOUR_MINUTES, 1)] {
         note(&bench, &key, minute, times);
     }
@@ -104,7 +104,7 @@ async fn counts_are_the_same_before_and_after_they_are_stored() {
     flush(&bench.core, &bench.core.measurements).await.unwrap();
     assert!(bench.core.measurements.noted(&series).is_empty());
     assert_eq!(counts(&bench, &series, false), all);
-    // More in a minute that is stored already.
+    // Add samples to a minute that is already stored.
     note(&bench, &key, 59, 4);
     let all = vec![(0, 2), (59, 5), (60, 3), (960, 1)];
     assert_eq!(counts(&bench, &series, false), all);
@@ -200,7 +200,7 @@ async fn many_series_are_stored_in_several_commits() {
     let hours = |all: &[(i64, u64)]| all.len();
     for number in 0..count {
         let series = encrypts(&own(number));
-        // What is too much for one flush waits for the next.
+        // The samples that exceed the limit of one flush wait for the next flush.
         assert_eq!(bench.core.measurements.noted(&series).len(), 2);
         assert_eq!(hours(&counts(&bench, &series, false)), 6);
     }
@@ -230,7 +230,7 @@ async fn minutes_become_hours_and_hours_end() {
     assert_eq!(counts(&bench, &series, true), [(0, 5), (60, 4)]);
     let hour = Span::Hour(START.hour());
     assert!(bench.core.records.samples(&series, hour).unwrap().is_none());
-    // One that comes late joins its hour.
+    // A late sample is added to its hour's total.
     note(&bench, &key, 1, 1);
     flush(&bench.core, &bench.core.measurements).await.unwrap();
     sweep(0).await;
@@ -326,7 +326,7 @@ fn a_full_memory_drops_new_series_and_keeps_counting_others() {
         let keys = std::slice::from_ref(key);
         note_request(&measurements, Operation::Encrypt, keys, at(minute));
     };
-    // Shards fill unevenly: the last of them only with many more.
+    // Shards fill unevenly, so filling all of them takes many more series than the limit.
     for number in 0..SERIES_MAX + SERIES_MAX / 4 {
         noted(&own(number), 0);
     }
@@ -334,7 +334,7 @@ fn a_full_memory_drops_new_series_and_keeps_counting_others() {
     assert!(kept <= SERIES_MAX && kept > SERIES_MAX - SERIES_MAX / SHARDS);
     let dropped = measurements.dropped();
     assert_eq!(dropped, (SERIES_MAX + SERIES_MAX / 4 - kept) as u64);
-    // Chance decides which there was room for.
+    // Which series were kept depends on their shards, so look for one.
     let is_kept = |key: &KeyName| !measurements.noted(&encrypts(key)).is_empty();
     let known = (0..SERIES_MAX).map(own).find(is_kept).unwrap();
     noted(&known, 0);
@@ -367,7 +367,7 @@ fn a_list_in_parts_looks_at_each_series_once() {
     };
     let (mut listed, mut from) = (BTreeSet::new(), Some(Place::default()));
     while let Some(place) = from {
-        // As a token carries it.
+        // Encode and decode the position, as a pagination token does.
         let place = Place::from_bytes(&place.to_bytes()).unwrap();
         let home = Some((&home.account, &home.region));
         let (page, next) = measurements.noted.page(&place, 30, home, show);

@@ -16,7 +16,7 @@ use crate::tests::grant_people::{
 };
 use crate::workbench::Bench;
 
-/// A key of [`HOME`] and people of two accounts.
+/// A key of [`HOME`], and a user and a role in each of two accounts.
 struct Scene {
     bench: Bench,
     key: Value,
@@ -50,7 +50,7 @@ impl Scene {
         self.bench.call_with(caller, operation, &input).await
     }
 
-    /// What a call comes to, in a word.
+    /// Makes a call, and returns the [`word`] for its result.
     async fn outcome(&self, caller: &Caller, operation: &str, more: &Value) -> &'static str {
         word(&self.call(caller, operation, more).await)
     }
@@ -95,8 +95,9 @@ fn word<T>(answer: &Result<T, Refusal>) -> &'static str {
 
 const PLAINTEXT: &str = "QUJD";
 
-/// KMS Developer Guide, "Grants in AWS KMS", and what was observed of AWS: who is let in by a grant to whom, and
-/// what must still allow.
+/// Tests which callers a grant to each kind of grantee authorizes, and which other policies must
+/// still allow the call. The sources are the KMS Developer Guide, "Grants in AWS KMS", and
+/// observations of AWS.
 #[tokio::test]
 async fn grants_speak_for_their_grantees_and_nobody_else() {
     let scene = Scene::new().await;
@@ -120,7 +121,7 @@ async fn grants_speak_for_their_grantees_and_nobody_else() {
     let able_visit = |policy| session(bench, &able_role, "v", policy);
     let fred_arn = format!("arn:aws:sts::{HOME}:federated-user/fred");
     let table = [
-        // One account.
+        // The grantee is in the key's account.
         (user_arn(HOME, "dave"), HOME, home_user("dave"), "yes"),
         (scene.dave.id.clone(), HOME, home_user("dave"), "yes"),
         (user_arn(HOME, "dave"), HOME, s("dave"), "identity"),
@@ -159,7 +160,7 @@ async fn grants_speak_for_their_grantees_and_nobody_else() {
         (fred_arn, HOME, home_user("dave"), "identity"),
         (root(HOME), HOME, home_user("dave"), "identity"),
         (root(HOME), HOME, home_user("adam"), "yes"),
-        // Another account, issued by the owner of the key.
+        // The grantee is in another account, and the key's owner issued the grant.
         (root(AWAY), HOME, root_of(AWAY), "yes"),
         (root(AWAY), HOME, away_user("dora"), "identity"),
         (root(AWAY), HOME, away_user("able"), "yes"),
@@ -179,7 +180,7 @@ async fn grants_speak_for_their_grantees_and_nobody_else() {
             able_visit(Some(NOTHING)),
             "session",
         ),
-        // Another account, issued there.
+        // The grantee is in another account, and that account issued the grant.
         (scene.dora.arn.clone(), AWAY, away_user("dora"), "yes"),
         (scene.visitor.arn.clone(), AWAY, visit(None), "yes"),
         (
@@ -196,7 +197,8 @@ async fn grants_speak_for_their_grantees_and_nobody_else() {
         ),
     ];
     for (grantee, issuer, caller, expected) in table {
-        // A grant outlives the one it was made under.
+        // The parent grant lets the other account issue grants. It is revoked before the call,
+        // because a grant outlives the grant under which it was made.
         let parent = json!(["CreateGrant", "DescribeKey"]);
         let parent = scene.grant(&root(AWAY), &parent).await;
         let issuer_root = root_of(issuer);
@@ -439,7 +441,7 @@ async fn who_may_grant_by_a_grant_grants_no_more_than_that() {
         ),
         (json!({"Operations": ["Decrypt"]}), "yes"),
         (json!({"Operations": ["Decrypt", "CreateGrant"]}), "yes"),
-        // What one parent lacks another does not lend.
+        // One parent grant must allow all operations of the child. Two parents cannot be combined.
         (json!({"Operations": ["Decrypt", "Encrypt"]}), "identity"),
         (json!({"Operations": ["DescribeKey"]}), "identity"),
         (
@@ -450,7 +452,7 @@ async fn who_may_grant_by_a_grant_grants_no_more_than_that() {
     ] {
         assert_eq!(create(&dave, changes.clone()).await, expected, "{changes}");
     }
-    // A child is a grant like any other, and its issuer is the account of who made it.
+    // A child grant is like any other, and its issuer is the account of the caller who created it.
     scene
         .grant(&root(AWAY), &json!(["CreateGrant", "Encrypt"]))
         .await;
@@ -461,7 +463,7 @@ async fn who_may_grant_by_a_grant_grants_no_more_than_that() {
     assert_eq!(listed["Grants"][0]["IssuingAccount"], json!(root(AWAY)));
     let encrypt = json!({"Plaintext": PLAINTEXT});
     assert_eq!(scene.outcome(&dora, "Encrypt", &encrypt).await, "yes");
-    // Her account may grant, and it is for her account to let her.
+    // Dora's account may create grants, but she needs an identity policy to do so.
     assert_eq!(create(&dora, json!({})).await, "identity");
 }
 
@@ -512,7 +514,8 @@ async fn who_retires_a_grant() {
         (AWAY, powerless(dora), away("dora"), "identity"),
         (AWAY, powerless(dora), away("able"), "yes"),
         (AWAY, powerless(dora), root_of(AWAY), "yes"),
-        // The owner of the key revokes what others issued.
+        // The key's owner cannot retire a grant that another account issued, and must revoke it
+        // instead.
         (AWAY, powerless(dora), root_of(HOME), "resource"),
         (AWAY, powerless(dora), home("retirer"), "resource"),
     ];
@@ -723,7 +726,8 @@ async fn a_revoked_grant_is_gone_from_memory() {
     assert_eq!(found, "identity");
 }
 
-/// What begins after RevokeGrant answered finds no grant, however many fill the caches at that moment.
+/// A call that begins after RevokeGrant has returned finds no grant, however many concurrent calls
+/// are filling the caches at that moment.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_revoked_grant_lets_nobody_in() {
     let scene = Arc::new(Scene::new().await);

@@ -44,7 +44,8 @@ async fn a_strict_call_waits_for_the_disk() {
     }
 }
 
-/// The owner of a key is told of its use by others, too.
+/// The key's owner also gets an audit event when another account uses the key, so the owner's
+/// strict audit applies to that call.
 #[tokio::test]
 async fn a_strict_account_is_strict_about_its_keys_whoever_uses_them() {
     let bench = Bench::new().await;

@@ -141,7 +141,8 @@ async fn a_deletion_that_a_full_store_interrupts_cannot_be_cancelled() {
     let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
     records.commit(finalized.unwrap()).await.unwrap();
-    // No search precedes a confirmed deletion, so its first wait is for a commit.
+    // A confirmed deletion skips the search for the key's dependents, so the first thing that it
+    // waits for is a commit.
     let (root, input) = (bench.root(), json!({"KeyId": key.id}));
     let service = bench.core.catalog.definition("strongroom").unwrap().service;
     let confirmed = bench.json_with(&root, "us-east-1", service, "ConfirmKeyLoss", &input);
@@ -169,7 +170,7 @@ async fn a_clock_that_jumps_deletes_nothing_early() {
     assert!(bench.core.is_time_held());
     bench.run(DAY - SECOND * 2).await;
     key.check_waits(&bench).await;
-    // The server has run for a day beside the clock: it is believed.
+    // Once the server has run for a day after the jump, domain time accepts the system clock.
     bench.run(SECOND).await;
     bench.run(SECOND).await;
     key.check_gone(&bench).await;
@@ -229,7 +230,8 @@ async fn what_is_noted_late_or_in_vain_loses_no_timer() {
     let key = Doomed::make(&bench).await;
     key.schedule(&bench, 7).await;
     bench.run(SECOND).await;
-    // A cancellation that was overtaken by the next schedule, and one of a key that is gone.
+    // Note two changes that alter no timer: a cancellation that a new schedule has overtaken, and a
+    // change of a key that does not exist.
     bench.core.records.timers.note_change(&key.name());
     let mut absent = key.name();
     absent.id = strongroom_base::id::KeyId::generate(&*bench.core.env.random);

@@ -1,4 +1,4 @@
-//! Every condition key: a value that a policy may ask for, and one that the request does not have.
+//! Tests every condition key with one value that matches the request, and one that does not.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use super::{ACCOUNT, DENIED, OTHER, REGION, allow, deny, end, inline, root, to, 
 use crate::services::find;
 use crate::workbench::Bench;
 
-/// The keys on which conditions are asked for, and what was made with them.
+/// The KMS keys on which the conditions are tested, with a ciphertext and a grant.
 struct Stage {
     bench: Bench,
     /// Symmetric, with tag env=test and alias `alias/a`; the context of its ciphertext is tenant=a.
@@ -56,7 +56,8 @@ impl Stage {
         }
     }
 
-    /// The input of `operation` with these members, on the symmetric key unless they name another.
+    /// Returns the input of `operation` with the members of `more`. It names the symmetric key
+    /// unless `more` names another key.
     fn input(&self, operation: &str, more: &Value) -> Value {
         let mut input = match operation {
             "CreateKey" | "GenerateRandom" | "ListKeys" | "ListAliases" => json!({}),
@@ -94,7 +95,8 @@ impl Stage {
         input
     }
 
-    /// Whether `caller` may; what else an operation refuses comes later.
+    /// Returns whether `caller` is authorized for the request of `row`. Errors that occur after
+    /// authorization are ignored.
     async fn may(&self, caller: &Caller, row: &Row) -> bool {
         let input = self.input(row.operation, &row.input);
         let answer = match row.through {
@@ -117,7 +119,8 @@ enum Through {
     Service,
 }
 
-/// A request, and a condition on one of its actions with a value that holds and one that does not.
+/// A request, and a condition on one of its actions. The condition is true with the value `holds`,
+/// and false with `fails`.
 struct Row {
     through: Through,
     operation: &'static str,
@@ -129,7 +132,7 @@ struct Row {
     fails: Value,
 }
 
-/// The row of an operation with one action.
+/// Returns a row whose condition is on the operation's first action.
 fn row(
     operation: &'static str,
     input: Value,
@@ -164,7 +167,7 @@ impl Row {
     }
 }
 
-/// That the condition decides, both where it allows and where it denies.
+/// Checks that the row's condition decides the call, both in an Allow and in a Deny statement.
 async fn check(stage: &Stage, number: usize, row: &Row) {
     let op = find(&kms::SERVICE, row.operation).unwrap().op;
     let others: Vec<&str> = op
@@ -349,7 +352,7 @@ async fn keys_of_caller_and_key() {
         describe("StringLike", "aws:username", "u*", "v*"),
         describe("Null", "aws:TokenIssueTime", "true", "false"),
         describe("Null", "aws:MultiFactorAuthPresent", "true", "false"),
-        // Those without a key.
+        // Operations without a KMS key.
         row(
             "ListKeys",
             none(),
@@ -578,7 +581,7 @@ async fn keys_of_cryptographic_operations() {
             "true",
             "false",
         ),
-        // What nothing vouches for is no attestation.
+        // An attestation document that cannot be verified supplies no condition keys.
         row("GenerateRandom", unproven, null, image, "true", "false"),
     ]);
     check_all(rows).await;
@@ -1135,7 +1138,8 @@ async fn a_key_with_too_many_aliases_is_not_decided_by_them() {
         region: REGION.parse().unwrap(),
         id: key.rsplit('/').next().unwrap().parse().unwrap(),
     };
-    // None can be made, but a lower quota may be set one day.
+    // The quota lets no call create this alias, but a key could exceed the quota if it were lowered
+    // one day.
     let one_more = Changes::default().put_key_alias(&name, "alias/50");
     bench.core.records.commit(one_more).await.unwrap();
     let answer = bench.call_with(&user, "DescribeKey", &describe).await;

@@ -1,5 +1,5 @@
-//! What key policies, boundaries, session policies and guardrails make of each other, and which key policies may
-//! be written.
+//! Tests how key policies, permissions boundaries, session policies and guardrails combine, and
+//! which key policies are accepted.
 
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ use crate::workbench::Bench;
 
 const DESCRIBE: &str = "kms:DescribeKey";
 
-/// What DescribeKey of `key` says to `caller`: nothing, or the text after the resource.
+/// Calls DescribeKey of `key` as `caller`. A denial is returned as its message from the resource
+/// on, with the ARN replaced by `KEY`.
 async fn describe(bench: &Bench, caller: &Caller, key: &str) -> Result<(), String> {
     let answer = bench
         .call_with(caller, "DescribeKey", &json!({"KeyId": key}))
@@ -29,7 +30,7 @@ async fn describe(bench: &Bench, caller: &Caller, key: &str) -> Result<(), Strin
     })
 }
 
-/// That no policy of this type allows DescribeKey of one's own key.
+/// The denial for a key of the caller's account when no policy of `policy_type` allows DescribeKey.
 fn without(policy_type: &str) -> Result<(), String> {
     Err(format!(
         "resource: KEY because no {policy_type} allows the {DESCRIBE} action"
@@ -42,7 +43,7 @@ fn explicit(policy_type: &str) -> Result<(), String> {
     ))
 }
 
-/// Another account's key, whose owner lets the caller in.
+/// The same denial for a key of another account whose key policy allows the caller.
 fn this_without(policy_type: &str) -> Result<(), String> {
     Err(format!(
         "this resource because no {policy_type} allows the {DESCRIBE} action"
@@ -61,13 +62,14 @@ fn bounded(mut policies: PoliciesRecord) -> PoliciesRecord {
     policies
 }
 
-/// A boundary that does not allow it.
+/// Adds a permissions boundary that does not allow DescribeKey.
 fn outside(mut policies: PoliciesRecord) -> PoliciesRecord {
     policies.boundary = Some(PolicyReference::Aws("IAMFullAccess".to_owned()));
     policies
 }
 
-/// Who besides the root the policies of the console's dialog let do what.
+/// Tests what key administrators and key users may do under the policy that the console's dialog
+/// writes.
 #[tokio::test(flavor = "multi_thread")]
 async fn administrators_cannot_use_and_users_cannot_administer() {
     let bench = Bench::new().await;
@@ -134,7 +136,8 @@ async fn administrators_cannot_use_and_users_cannot_administer() {
         ),
         ("ScheduleKeyDeletion", json!({}), true, false),
         ("CancelKeyDeletion", json!({}), true, false),
-        // The alias of a key is the account's, too: nothing in the key's policy gives it.
+        // CreateAlias also needs permission on the alias, which belongs to the account. A key
+        // policy cannot give that.
         (
             "CreateAlias",
             json!({"AliasName": "alias/a", "TargetKeyId": key}),
@@ -164,7 +167,9 @@ async fn administrators_cannot_use_and_users_cannot_administer() {
     );
 }
 
-/// KMS Developer Guide, "Determining access", and [CAP] of grants' siblings: what each way of being named is worth.
+/// Tests which other policies must allow a call, for each way in which a key policy can name the
+/// caller. The sources are the KMS Developer Guide, "Determining access", and related captures for
+/// grants from live AWS (CAP).
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_named_how_needs_what_else() {
     let bench = Bench::new().await;
@@ -207,7 +212,7 @@ async fn who_is_named_how_needs_what_else() {
     let as_role = |caller: &Caller| json!(caller.principal_arn());
     let explicitly = explicit("an identity-based policy: inline");
     let rows = [
-        // Named itself, or as everyone: nothing else need allow.
+        // The caller is named directly, or as `*`: no other policy needs to allow the call.
         (nothing_user, itself(nothing_user), Ok(())),
         (nothing_user, everyone.clone(), Ok(())),
         (outside_user, itself(outside_user), Ok(())),
@@ -215,7 +220,7 @@ async fn who_is_named_how_needs_what_else() {
         (&role, itself(&role), Ok(())),
         (&role_outside, itself(&role_outside), Ok(())),
         (&role_limited, itself(&role_limited), Ok(())),
-        // As a role: boundary and session policy must allow, too.
+        // The caller's role is named: the boundary and the session policy must allow the call too.
         (&role, as_role(&role), Ok(())),
         (&role_outside, as_role(&role_outside), without(boundary)),
         (
@@ -223,7 +228,7 @@ async fn who_is_named_how_needs_what_else() {
             as_role(&role_limited),
             without(session_policy),
         ),
-        // As the account: identity policies must, too.
+        // The caller's account is named: an identity policy must allow the call too.
         (all_user, account.clone(), Ok(())),
         (nothing_user, account.clone(), without(identity)),
         (denying, account.clone(), explicitly),
@@ -233,7 +238,7 @@ async fn who_is_named_how_needs_what_else() {
         (&role, account.clone(), without(identity)),
         (&role_outside, account.clone(), without(boundary)),
         (&role_limited, account.clone(), without(session_policy)),
-        // Not at all.
+        // The caller is not named at all.
         (
             all_user,
             itself(nothing_user),
@@ -333,7 +338,8 @@ async fn a_foreign_key_needs_both_sides() {
         ),
         (&root_there, account.clone(), Ok(())),
         (&root_there, json!(may.arn), unseen()),
-        // Who is not let in learns nothing, not even of the own side.
+        // A caller whom the key policy does not allow always gets the same denial, which does not
+        // even mention the caller's own policies.
         (&may, json!(root(ACCOUNT)), unseen()),
         (&may_not, json!(root(ACCOUNT)), unseen()),
         (&refusing, json!(root(ACCOUNT)), unseen()),
@@ -495,7 +501,8 @@ async fn a_new_policy_must_let_its_writer_replace_it() {
         (&admin, json!([named(&admin, "kms:*")]), true),
         (&admin, json!([named(&admin, "kms:Get*")]), false),
         (&admin, json!([delegate()]), true),
-        // The account's word is worth nothing without an identity policy that allows it.
+        // Delegating to the account is not enough without an identity policy that allows
+        // PutKeyPolicy.
         (&maker, json!([delegate()]), false),
         (&maker, json!([named(&maker, "kms:PutKeyPolicy")]), true),
     ];
@@ -564,7 +571,8 @@ async fn a_policy_names_only_who_exists() {
     }
 }
 
-/// KMS Developer Guide, "Principal": of accounts and services; neither identity providers nor canonical ids.
+/// KMS Developer Guide, "Principal": a key policy may name principals of accounts, and services,
+/// but neither identity providers nor canonical IDs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_policy_names_only_services_that_exist() {
     let mut bench = Bench::new().await;
@@ -616,13 +624,14 @@ async fn a_stored_policy_goes_on_naming_a_service_that_is_gone() {
     }
 }
 
-/// Has these services, and no others, on sockets of their own.
+/// Configures service sockets for exactly these service principals.
 fn serve(bench: &mut Bench, services: &[&str]) {
     let services = services.iter().map(ToString::to_string).collect();
     Arc::get_mut(&mut bench.core).unwrap().state.services = services;
 }
 
-/// The key of a service is decided by its policy: the service's own caller's account, and only through it.
+/// The policy of an AWS managed key allows only callers of its own account, and only through its
+/// service.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_managed_key_is_used_through_its_service_only() {
     let bench = Bench::new().await;

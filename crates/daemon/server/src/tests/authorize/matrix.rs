@@ -1,5 +1,6 @@
-//! Every operation against every kind of caller. The rows come from the table of operations, their inputs from
-//! the shapes: a new row is covered, or fails here until its input can be made.
+//! Tests every KMS operation with every kind of caller. The operations come from their table, and
+//! their inputs are built from the shapes. A new operation is therefore covered automatically, or
+//! fails here until its input can be built.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,10 +19,10 @@ use super::{ACCOUNT, DENIED, OTHER, allow, attached, deny, end, inline, root, to
 use crate::services::operations;
 use crate::workbench::Bench;
 
-/// An account that grants may name without speaking for anybody who calls.
+/// An account to which no caller belongs, so that a grant to it authorizes none of them.
 const BYSTANDER: &str = "222222222222";
 
-/// Who calls, on a key of which policy.
+/// The kind of caller, and for the last two variants also the policy of the key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Who {
     Root,
@@ -30,9 +31,9 @@ enum Who {
     MayOnlyThis,
     MayAllButThis,
     Foreigner,
-    /// An administrator, before a key whose policy delegates nothing to the account.
+    /// An administrator, with a key whose policy delegates nothing to the account.
     Undelegated,
-    /// An administrator, before a key whose policy denies everything.
+    /// An administrator, with a key whose policy denies everything.
     DeniedByKey,
 }
 
@@ -47,13 +48,13 @@ const ALL: [Who; 8] = [
     Who::DeniedByKey,
 ];
 
-/// What a call should come to.
+/// The expected result of a call.
 #[derive(Debug, PartialEq, Eq)]
 enum Expected {
-    /// What it comes to for the root.
+    /// The same result as for the root user.
     AsForRoot,
     Denied(String),
-    /// The caller's account has no such alias, and may not know of the key.
+    /// NotFoundException: the caller's account has no such alias, and must not learn about the key.
     NothingThere,
 }
 
@@ -87,7 +88,7 @@ impl Stage {
         }
     }
 
-    /// The least input of `op`, on this key.
+    /// Returns the minimal input of `op` for this key.
     fn input(&self, op: &Op, caller: &Caller) -> Value {
         let mut shapes = OPERATIONS.iter();
         let shape = shapes.find(|shape| shape.name == op.name).unwrap();
@@ -148,7 +149,7 @@ impl Stage {
         }
     }
 
-    /// What operations need besides the members that their shapes require.
+    /// Returns the members that an operation needs besides those that its shape requires.
     fn more(&self, operation: &str, caller: &Caller) -> Value {
         let tags = json!([{"TagKey": "env", "TagValue": "test"}]);
         match operation {
@@ -172,7 +173,7 @@ impl Stage {
     }
 }
 
-/// The ARN of the first thing that permission is needed on, or `*`.
+/// Returns the ARN of the first resource on which `op` needs permission, or `*`.
 fn first(op: &Op, stage: &Stage, input: &Value) -> String {
     match op.resource {
         ResourceKind::Nothing | ResourceKind::Account | ResourceKind::Entity => "*".to_owned(),
@@ -190,7 +191,7 @@ fn expected(op: &Op, who: Who, arn: &str, stage: &Stage, first: &str) -> Expecte
         return Expected::AsForRoot;
     };
     let has_key = !matches!(op.resource, ResourceKind::Account);
-    // A grant's end is decided by the grant, whatever the key's policy says.
+    // The grant itself decides who may retire it, whatever the key's policy says.
     let has_key_policy = has_key && op.resource != ResourceKind::Grant;
     let (identity, resource) = ("identity-based policy", "resource-based policy");
     let (place, key) = (Where::Resource(first), Where::Resource(&stage.key));
@@ -285,7 +286,8 @@ async fn every_operation_tells_every_caller_what_aws_does() {
         let root = bench.root();
         let input = stage.input(op, &root);
         let as_root = end(bench.call_with(&root, op.name, &input).await);
-        // Else the operation would not be reached, and nothing would be told of who may carry it out.
+        // The root user must get past validation and authorization. Otherwise the comparisons below
+        // would show nothing about who may call the operation.
         if let Err((name, text)) = &as_root {
             let is_reached = !matches!(
                 *name,

@@ -1,4 +1,5 @@
-//! Operations that need permission on more than one thing, in the order in which AWS asks for it.
+//! Tests operations that need permission on more than one resource, and that the permissions are
+//! checked in AWS's order.
 
 use serde_json::{Value, json};
 use strongroom_aws::json::Json;
@@ -17,7 +18,8 @@ fn on(resources: &[&str], mut statement: Value) -> Value {
     statement
 }
 
-/// The place at which `caller` is refused `action` for want of an identity policy, as the text has it.
+/// Returns the denial of `action` for lack of an identity policy. `place` is the part of the
+/// message that names the resource.
 fn refused(caller: &Caller, action: &str, place: &str) -> Result<(), (&'static str, String)> {
     Err((
         DENIED,
@@ -95,7 +97,7 @@ async fn a_key_policy_has_its_say_on_each_key_of_an_alias() {
         let place = format!("on resource: {old} because no resource-based policy allows");
         assert!(text.contains(&place), "{text}");
     }
-    // Nothing in a key's policy makes up for the alias's side.
+    // A key's policy cannot replace the permission on the alias.
     let answer = bench
         .call_with(&keeper, "DeleteAlias", &json!({"AliasName": "alias/a"}))
         .await;
@@ -172,7 +174,8 @@ async fn a_replica_is_made_in_its_own_region() {
     }
 }
 
-/// The replica's policy is to be written in the replica's Region, and there the caller must be able to.
+/// The lockout safety check of a replica's policy uses the replica's Region: the caller must be
+/// able to change the policy there.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replicas_policy_is_tried_in_its_region() {
     let bench = Bench::new().await;
@@ -232,7 +235,8 @@ async fn passing_on_the_primarys_role_needs_both_keys() {
     }
 }
 
-/// A service is let in by key policies alone, under its own name and never under a caller's.
+/// Only key policies can allow a service principal. It is matched under its own name, and never as
+/// an account or user.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_has_what_the_key_policy_gives_it() {
     let bench = Bench::new().await;
@@ -287,7 +291,7 @@ async fn a_service_has_what_the_key_policy_gives_it() {
             ),
             true,
         ),
-        // It does not call on anybody's behalf.
+        // A service that calls as itself does not call on anybody's behalf.
         (
             under(asked("Null", "kms:ViaService", "true"), to("*", all())),
             true,

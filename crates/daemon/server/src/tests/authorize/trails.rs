@@ -1,5 +1,5 @@
-//! Every operation of CloudTrail against every kind of caller. The rows come from the table of operations: a new one
-//! is covered, or fails here until its input is known.
+//! Tests every CloudTrail operation with every kind of caller. The operations come from their
+//! table, so a new operation is covered automatically, or fails here until its input is added.
 
 use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
@@ -19,7 +19,7 @@ fn arn(trail: &str) -> String {
     format!("arn:aws:cloudtrail:{REGION}:{ACCOUNT}:trail/{trail}")
 }
 
-/// The least input of an operation, on `trail`.
+/// Returns the minimal input of an operation on `trail`.
 fn input(operation: &str, trail: &str) -> Value {
     let tags = json!([{"Key": "team", "Value": "red"}]);
     match operation {
@@ -79,7 +79,7 @@ async fn caller(bench: &Bench, op: &Op, who: Who) -> Caller {
     bench.add_user(account, &name, policies).await
 }
 
-/// The text of the denial, or `None` where the caller may.
+/// Returns the message of the expected denial, or `None` if the caller is authorized.
 fn denial(op: &Op, who: Who, caller: &Caller, trail: &str) -> Option<String> {
     let arn = arn(trail);
     let place = match op.resource {
@@ -113,7 +113,8 @@ async fn every_operation_of_cloudtrail_is_decided_on() {
             if is_made_anew && matches!(who, Who::Foreigner) {
                 continue;
             }
-            // Look-ups are throttled, and what is deleted or made is needed again.
+            // Advance the clock, because LookupEvents is throttled. Then reset the trail, which the
+            // previous call may have deleted or created.
             bench.clock.run(std::time::Duration::from_secs(1));
             let trail = "matrix";
             let _ = bench
@@ -135,7 +136,8 @@ async fn every_operation_of_cloudtrail_is_decided_on() {
     }
 }
 
-/// What is named by ARN is the first account's, and no other account has it.
+/// Checks the result of an authorized call. The trail belongs to the first account, so a caller of
+/// another account does not find it.
 fn check_reached(op: &Op, who: Who, found: Result<(), (&str, String)>, cell: &str) {
     match (who, op.resource) {
         (Who::Foreigner, ResourceKind::Trail) => {
@@ -150,7 +152,8 @@ fn check_reached(op: &Op, who: Who, found: Result<(), (&str, String)>, cell: &st
     }
 }
 
-/// May do everything to what this names, under a condition.
+/// Returns policies that allow all CloudTrail actions on `resource`, under `conditions` if there
+/// are any.
 fn only(resource: &str, conditions: Option<Value>) -> PoliciesRecord {
     let mut statement = allow("cloudtrail:*");
     statement["Resource"] = json!(resource);
@@ -186,7 +189,7 @@ async fn policies_reach_trails_by_arn_and_tags() {
             "other",
             false,
         ),
-        // What no trail's ARN is part of needs a statement about everything.
+        // An operation that names no trail needs a statement whose resource is `*`.
         ("of-all", only(&arn("*"), None), "ListTrails", TRAIL, false),
         (
             "of-all",

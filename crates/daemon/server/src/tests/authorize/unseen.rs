@@ -1,4 +1,5 @@
-//! Another account's key that the caller may not use is as one that does not exist.
+//! Tests that a caller cannot distinguish another account's key that it may not use from a key that
+//! does not exist.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::workbench::Bench;
 /// A well-formed key id that no key has.
 const NO_KEY: &str = "00000000-0000-4000-8000-000000000000";
 
-/// A ciphertext whose material nobody has.
+/// Alters `ciphertext` so that it names key material that does not exist.
 fn of_no_key(ciphertext: &str) -> String {
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
@@ -23,7 +24,7 @@ fn of_no_key(ciphertext: &str) -> String {
     STANDARD.encode(bytes)
 }
 
-/// What each operation that reaches other accounts needs besides a key.
+/// Returns the input besides the key for each operation that reaches other accounts.
 fn more(operation: &str) -> Value {
     match operation {
         "CreateGrant" => json!({"GranteePrincipal": root(OTHER), "Operations": ["Encrypt"]}),
@@ -56,7 +57,7 @@ async fn a_forbidden_key_of_another_account_is_as_a_missing_one() {
         .add_user(OTHER, "stranger", attached("AdministratorAccess"))
         .await;
     let key = bench.add_key(json!({})).await;
-    // Somebody there may use it, and somebody else there may not.
+    // The key policy allows one user of the other account, but not the stranger.
     let friend = format!("arn:aws:iam::{OTHER}:user/friend");
     bench
         .add_user(OTHER, "friend", attached("AdministratorAccess"))
@@ -93,7 +94,8 @@ async fn a_forbidden_key_of_another_account_is_as_a_missing_one() {
         let unseen = Err((DENIED, text::denied_unseen(&stranger.arn, op.actions[0])));
         assert_eq!(answer(&key).await, unseen, "{}", op.name);
         assert_eq!(answer(&missing).await, unseen, "{}", op.name);
-        // By alias both are refused alike, be it as no name of a key.
+        // An existing and a missing alias get the same error, even where the operation accepts no
+        // alias as a key's name.
         let by_alias = answer(&alias).await;
         let same = |end: Result<(), (&'static str, String)>| {
             end.map_err(|(name, text)| (name, text.replace("nowhere", "there")))
@@ -155,7 +157,7 @@ async fn a_ciphertext_of_a_forbidden_key_is_as_one_of_a_missing_key() {
             assert_eq!(end(answer), expected, "{operation} {input}");
         }
     }
-    // With one's own key, which opens neither.
+    // The stranger names a key of its own account, which decrypts neither ciphertext.
     let made = json!({"Description": "own"});
     let own = bench
         .call_with(&stranger, "CreateKey", &made)
@@ -167,7 +169,7 @@ async fn a_ciphertext_of_a_forbidden_key_is_as_one_of_a_missing_key() {
         let answer = bench.call_with(&stranger, "Decrypt", &input).await;
         assert_eq!(end(answer), by_ciphertext(decrypt));
     }
-    // The destination's side, of one's own ciphertext.
+    // The stranger re-encrypts its own ciphertext to the forbidden or the missing key.
     let own = json!({"KeyId": own, "Plaintext": "QUJD"});
     let made = bench.call_with(&stranger, "Encrypt", &own).await.unwrap();
     for destination in [&key, &missing] {
@@ -231,7 +233,8 @@ async fn forbidden_and_missing_keys_are_refused_after_the_same_delay() {
     }
 }
 
-/// What is neither an account's nor the caller's is as another account's, also to operations that reach no other account.
+/// A key ARN with an unknown or malformed account gets the same denial as a key of another account,
+/// also from operations that cannot reach other accounts.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_keys_of_no_account_are_as_those_of_another() {
     let bench = Bench::new().await;

@@ -1,4 +1,4 @@
-//! Keys with their grants and aliases.
+//! Meetings of changes to keys, their grants and their aliases.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ const MANY: usize = 100;
 const REVOKE: Act = Act::Kms("RevokeGrant", r#"{"KeyId": "{KEY}", "GrantId": "{GRANT}"}"#);
 const RETIRE: Act = Act::Kms("RetireGrant", r#"{"KeyId": "{KEY}", "GrantId": "{GRANT}"}"#);
 const RETIRE_BY_TOKEN: Act = Act::Kms("RetireGrant", r#"{"GrantToken": "{TOKEN}"}"#);
-/// The grant that there is.
+/// The input that creates the scene's grant.
 const GRANT: &str = r#"{"KeyId": "{KEY}", "Name": "g", "GranteePrincipal": "arn:aws:iam::000000000000:root",
     "RetiringPrincipal": "arn:aws:iam::000000000000:root", "Operations": ["DescribeKey"]}"#;
 const CREATE_GRANT: Act = Act::Kms("CreateGrant", GRANT);
@@ -31,7 +31,7 @@ const DELETE_ALIAS: Act = Act::Kms("DeleteAlias", r#"{"AliasName": "{ALIAS}"}"#)
 const DESCRIBE: Act = Act::Kms("DescribeKey", r#"{"KeyId": "{ALIAS}"}"#);
 const DISABLE: Act = Act::Kms("DisableKey", r#"{"KeyId": "{KEY}"}"#);
 const SCHEDULE_DELETION: Act = Act::Kms("ScheduleKeyDeletion", r#"{"KeyId": "{KEY}"}"#);
-/// Leaves the account few of its rights.
+/// Sets a key policy that leaves the account only `kms:Put*` and `kms:Describe*`.
 const RESTRICT: Act = Act::Kms(
     "PutKeyPolicy",
     concat!(
@@ -67,7 +67,8 @@ impl Stage for Due {
         scene
     }
 
-    /// Of a key that is being deleted it does not matter what is left.
+    /// Ignores the details of a key that is being deleted, because it does not matter how far the
+    /// deletion has got.
     fn look(scene: &Scene) -> String {
         let key = scene.bench.core.records.key(&name_of(scene.get("KEY")));
         match key.unwrap().map(|key| key.record.state) {
@@ -139,14 +140,14 @@ fn look_at_key(scene: &Scene, arn: &str) -> String {
     let policy = records.policy(&name).unwrap();
     let policy = policy.map(|stored| stored.record.document);
     let aliases = records.list_key_aliases(&name, None, MANY).unwrap();
-    // They are listed by a hash of their names, which are others in each scene.
+    // Sort the aliases. They are listed by a hash of their names, which differ between scenes.
     let aliases = aliases.records.iter().map(|alias| scene.hide(&alias.name));
     let aliases = BTreeSet::from_iter(aliases);
     let grants = look_at_grants(scene, &name);
     format!("{record:?} {policy:?} aliases {aliases:?} grants {grants}")
 }
 
-/// The record without what is drawn for it.
+/// Returns the record without the random values and times that differ between scenes.
 fn without_chance(record: &KeyRecord) -> KeyRecord {
     let mut record = record.clone();
     record.created = Millis(0);
@@ -158,7 +159,7 @@ fn without_chance(record: &KeyRecord) -> KeyRecord {
     record
 }
 
-/// How many grants there are, on which every index and the count must agree.
+/// Returns the number of grants, and checks that every index and the stored count agree on it.
 fn look_at_grants(scene: &Scene, key: &KeyName) -> usize {
     let records = &scene.bench.core.records;
     let listed = records.list_grants(key, None, MANY).unwrap().records;
@@ -224,7 +225,8 @@ async fn a_deletion_that_has_begun_comes_before_or_after_everything_else() {
     check::<Due>(&acts, &[Act::Timers]).await;
 }
 
-/// What an alias lets somebody do is decided by the key's version when it is committed.
+/// An alias can give permissions on its key, and a commit detects an outdated authorization by the
+/// key's version. Losing an alias must therefore change that version.
 #[tokio::test]
 async fn a_key_that_loses_an_alias_has_another_version() {
     for act in [MOVE_ALIAS, DELETE_ALIAS] {

@@ -1,4 +1,4 @@
-//! Users with their rights, and what they do while these are taken away.
+//! Meetings of a user's calls with changes that take the user's permissions away.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +12,8 @@ use strongroom_core::storage::repository::EntityName;
 use super::{Act, Scene, Stage, check};
 use crate::workbench::Bench;
 
-/// Lets who has the right tag do everything with KMS, but retire grants on closed keys.
+/// Lets a principal with the tag team=a do everything in KMS, except retire grants on keys with the
+/// tag closed=yes.
 const POLICY: &str = r#"{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"kms:*","Resource":"*",
     "Condition":{"StringEquals":{"aws:PrincipalTag/team":"a"}}},{"Effect":"Deny","Action":"kms:RetireGrant","Resource":"*",
     "Condition":{"StringEquals":{"aws:ResourceTag/closed":"yes"}}}]}"#;
@@ -54,7 +55,7 @@ impl Stage for Working {
     }
 }
 
-/// An account of its own with a user, who is in a group and has all rights through it, and a key.
+/// Creates a new account with a key, and a user who gets all its permissions through a group.
 async fn scene(bench: &Arc<Bench>) -> Scene {
     static ACCOUNTS: AtomicU64 = AtomicU64::new(0);
     let account = format!("7{:011}", ACCOUNTS.fetch_add(1, Ordering::Relaxed));
@@ -224,7 +225,8 @@ async fn a_right_that_is_taken_away_changes_nothing_any_more() {
     check::<Working>(&[tag, revoke, make], &ends).await;
 }
 
-/// No policy of the key lets anybody retire a grant, but what does may depend on the key.
+/// A key policy cannot allow RetireGrant, but the identity policy that allows it can depend on the
+/// key, here on its tags.
 #[tokio::test]
 async fn a_grant_is_retired_only_while_its_key_is_as_it_was() {
     let retire = Act::User("RetireGrant", r#"{"KeyId": "{KEY}", "GrantId": "{GRANT}"}"#);
@@ -257,7 +259,7 @@ async fn changes_of_an_account_come_one_after_another() {
     check::<Working>(&[attach, key, LEAVE], &[rename, LEAVE, DETACH]).await;
 }
 
-/// Whoever names no user means themselves, as they are now.
+/// A call that names no user acts on the caller, and is authorized with the caller's current tags.
 #[tokio::test]
 async fn a_right_by_ones_own_tags_ends_with_them() {
     let bench = Arc::new(Bench::new().await);

@@ -1,4 +1,4 @@
-//! Sessions that begin while the right to them ends.
+//! Meetings of calls that begin a session with changes that end the permission for it.
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ const TRUST: &str = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Pr
 const TRUST_OF_OTHERS: &str = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Principal":{"AWS":"111122223333"},"Action":"sts:AssumeRole"}}"#;
 const USER: (&str, &str) = ("UserName", "u");
 
-/// What lets `u` begin sessions, made and unmade.
+/// The calls that create a user `u` who may begin sessions, and a role. `UNMAKE` deletes them
+/// again.
 const MAKE: &[(&str, Parameters)] = &[
     ("CreateUser", &[USER]),
     (
@@ -72,8 +73,9 @@ async fn begin(
     Some(bench.core.records.open_session(&token).unwrap())
 }
 
-/// Revoking sessions by aws:TokenIssueTime reaches every one that somebody got by a right that has ended (IAM User Guide,
-/// "Revoking IAM role temporary security credentials").
+/// Every session is issued before the permission for it ends, so revoking sessions by
+/// aws:TokenIssueTime reaches all of them (IAM User Guide, "Revoking IAM role temporary security
+/// credentials").
 #[tokio::test]
 async fn no_session_begins_after_the_right_to_it_ended() {
     let crossing = Arc::new(Crossing::default());
@@ -119,7 +121,8 @@ async fn a_session_that_begins_while_its_source_ends_is_not_valid() {
     let records = &bench.core.records;
     let finalized = records.setting_marker(Marker::Finalized(StoreVersion::V5));
     records.commit(finalized.unwrap()).await.unwrap();
-    // A user loses its right, or else keeps it, and only the parent session ends.
+    // In the first case, the user loses its permission. In the chained case, it keeps the
+    // permission, and only the parent session ends.
     for is_chained in [false, true] {
         for step in 0.. {
             for one in MAKE {

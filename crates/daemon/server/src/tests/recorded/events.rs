@@ -1,4 +1,4 @@
-//! Calls, and the events that CloudTrail's users see of them.
+//! Tests of the CloudTrail events that calls produce.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -22,7 +22,7 @@ const OTHER: &str = "111122223333";
 /// `plaintext canary`, in base64.
 const SECRET: &str = "cGxhaW50ZXh0IGNhbmFyeQ==";
 const SECRET_BYTES: &[u8] = b"plaintext canary";
-/// What the members that these tests compare are called.
+/// The members of an event that these tests compare.
 const COMPARED: &[&str] = &[
     "requestParameters",
     "responseElements",
@@ -59,7 +59,7 @@ fn event_of(bench: &Bench, operation: &str) -> Value {
     }
 }
 
-/// The events that are told of `record`, the caller's first.
+/// Returns the CloudTrail events of `record`, with the event for the caller's account first.
 fn events(record: &Record) -> Vec<Value> {
     let events = cloudtrail::events(record);
     let events = events.iter().map(|event| {
@@ -110,7 +110,8 @@ impl Trail {
         self.make(json!({"KeySpec": spec, "KeyUsage": usage})).await
     }
 
-    /// Calls as the account's root: the answer, null of an error, and the caller's event.
+    /// Calls as the account's root user. Returns the response, or null after an error, and the
+    /// caller's event.
     async fn call(&self, operation: &str, input: Value) -> (Value, Value) {
         let call = self.bench.prepare(HOME, operation, &input);
         self.answer(&call).await
@@ -123,8 +124,8 @@ impl Trail {
         (answer.unwrap_or(Value::Null), event)
     }
 
-    /// Calls, and compares the event's members named in `COMPARED`, of which absent ones are null, and the ARNs of its
-    /// resources. The answer.
+    /// Makes a call, and returns its response. Compares the event's members in `COMPARED` with
+    /// `wanted`, where absent members are null, and the ARNs of its resources with `keys`.
     async fn check(&self, operation: &str, input: Value, wanted: Value, keys: &[&str]) -> Value {
         self.called.borrow_mut().insert(operation.to_owned());
         let (answer, event) = self.call(operation, input).await;
@@ -414,7 +415,7 @@ async fn changes_are_told_with_what_they_changed() {
         .map(|op| op.name)
         .filter(|name| !called.contains(*name))
         .collect();
-    // Its success needs a key pair: it is called with those.
+    // GetPublicKey needs a key pair, so `key_pairs_are_told` calls it instead.
     assert_eq!(missing, ["GetPublicKey"]);
 }
 
@@ -506,7 +507,8 @@ async fn multi_region_keys_are_told(trail: &Trail) {
     elsewhere_is_told(&trail.bench, arn, &replica);
 }
 
-/// In the other Region, the service passes on what was done there.
+/// Checks the events that KMS itself records when a multi-Region operation also acts in another
+/// Region.
 fn elsewhere_is_told(bench: &Bench, arn: &str, replica: &str) {
     let outbox = bench.core.records.outbox(None, 500).unwrap().entries;
     let records = outbox
