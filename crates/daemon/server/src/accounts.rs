@@ -31,7 +31,8 @@ pub struct NewAccount {
     pub access_key_id: String,
     /// The secret access key.
     pub secret_access_key: Secret<String>,
-    /// The IAM user who gets the credentials and `AdministratorAccess`. Without one, the root gets them.
+    /// The IAM user who gets the credentials and `AdministratorAccess`. With `None`, the account's
+    /// root user gets the credentials.
     pub administrator: Option<String>,
     /// The secret, encrypted under the domain key for storage.
     token: Vec<u8>,
@@ -50,7 +51,8 @@ pub struct Drafted {
     administrator: Option<String>,
 }
 
-/// The reply is the admin socket's answer, as JSON.
+/// A node sends the draft to the leader to be stored. The reply is the admin socket's answer, as
+/// JSON.
 impl Message for Drafted {
     const KIND: &'static str = "store-account";
     type Reply = Option<String>;
@@ -125,7 +127,9 @@ pub async fn store(core: &Core, account: &NewAccount) -> Result<(), Failure> {
 pub async fn store_drafted(core: &Core, account: &Drafted) -> Result<(), Failure> {
     core.check_room()?;
     let _making = core.making_token();
-    // The rotation did not see the token, and its epoch may be retired.
+    // The domain key may have been rotated since the draft. That rotation could not re-encrypt the
+    // secret in `token`, which was not stored yet, and may have retired the domain key (the epoch)
+    // that encrypts it.
     if !has_current_epoch(core, &account.token).await? {
         return Err(CallError::Refused(Code::TokenRefused).into());
     }

@@ -82,7 +82,7 @@ impl Development {
 
     /// Reinstates the initial faults, and resets their counters.
     fn restore_faults(&self, env: &Env) {
-        // They were validated at the start, so this cannot fail.
+        // The initial faults were validated at the start, so `Faults::new` cannot fail.
         let first = self.first_faults.as_ref();
         let faults = first.and_then(|written| Faults::new(env, written).ok());
         self.faults.store(faults.map(Arc::new));
@@ -155,15 +155,13 @@ impl Hooks for Development {
     }
 }
 
-/// A request to a development control, from an authenticated caller.
+/// A request from an authenticated caller to one of the development server's [`controls`].
 pub(crate) struct ControlRequest<'r> {
     /// The server, or `None` in tests that run without one.
     pub server: Option<&'r Server>,
     /// The state of the unsealed server.
     pub core: &'r Arc<Core>,
-    /// The development state.
     pub development: &'r Development,
-    /// The body.
     pub body: &'r [u8],
 }
 

@@ -40,11 +40,10 @@ pub type NoWorld = Box<dyn std::error::Error + Send + Sync>;
 
 impl World {
     /// Opens a service over `engine`, with its audit log below `folder`. `key_process` is the
-    /// socket to the key process's core, and `providers` verify identity tokens. It needs a tokio
-    /// runtime.
+    /// socket to the key process, and `providers` verify identity tokens. It needs a tokio runtime.
     ///
     /// # Errors
-    /// Fails if a file cannot be created, or if the core already has a domain.
+    /// Fails if a file cannot be created, or if the key process already has a domain.
     pub async fn open(
         env: Env,
         folder: &Path,
@@ -93,8 +92,9 @@ impl World {
     }
 }
 
-/// Returns the statement that the service passes to the key process for a slot of an anchor file.
-/// It is empty if the slot has none.
+/// Returns the statement in one of an anchor file's two slots, as the service passes it to the key
+/// process. A statement is the key process's signed record of the store's latest state. The result
+/// is empty if the slot has none.
 pub fn statement_in_slot(slot: &[u8]) -> Vec<u8> {
     anchor::cut_to_statement(slot)
 }

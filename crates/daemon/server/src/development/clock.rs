@@ -23,7 +23,7 @@ use super::{ControlRequest, duration, invalid};
 /// The maximum advance in one call. It is limited because every rotation and deletion on the way
 /// runs.
 const MOVE_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// How often a due event is attempted before the clock stops at its time.
+/// How many times a due event is attempted. If it still fails, the clock stops at the event's time.
 const ATTEMPTS_MAX: usize = 16;
 
 /// The requested move of the clock.

@@ -77,7 +77,8 @@ pub(crate) async fn answer(server: &Server, request: &Request) -> Option<Reply> 
     let development = Development::of(server.hooks())?;
     let name = request.uri.path().strip_prefix(PREFIX)?;
     let request_id = uuid(&*server.env.random);
-    // Boxed, because every request allocates, copies and wipes the future that contains this one.
+    // Boxed, so that it does not enlarge the future of every API call, which contains this future
+    // and is allocated, copied and wiped for each request.
     let answer = Box::pin(answer_named(
         server,
         development,

@@ -134,7 +134,8 @@ pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     })
 }
 
-/// `PUT faults`: replaces the configuration. After a ValidationException, the previous one remains.
+/// `PUT faults`: replaces the configuration. After a ValidationException, the previous
+/// configuration remains.
 pub(crate) fn replace<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let written: Written = request.input()?;

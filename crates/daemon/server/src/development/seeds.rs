@@ -94,7 +94,7 @@ pub struct SeededKey {
     pub place: String,
     /// Its account, Region and ID.
     pub name: KeyName,
-    /// Its id, the same as in the name, with its material and rotation.
+    /// The key's chosen ID, material and rotation. The ID is the same as in `name`.
     pub chosen: Arc<ChosenKey>,
     /// The input of CreateKey.
     pub creation: Value,
@@ -125,7 +125,7 @@ pub struct SeededSecret {
 pub struct SeededParameter {
     /// Its position in the file, for error messages.
     pub place: String,
-    /// Its identity.
+    /// Its account, Region and name.
     pub name: ParameterName,
     /// The input of PutParameter.
     pub creation: Value,
@@ -308,7 +308,8 @@ impl SeededSecret {
                 .json(service, "CreateSecret", &self.creation, None)
                 .await;
         };
-        // Checked first, or the next start would keep the secret without its policy.
+        // Validate the policy first. If it were rejected after CreateSecret, the next start would
+        // skip the existing secret and leave it without its policy.
         let input = json!({"ResourcePolicy": policy});
         root.json(service, "ValidateResourcePolicy", &input, None)
             .await?;

@@ -15,7 +15,8 @@ pub struct Written {
     /// The defaults for quotas that are not set.
     #[serde(default)]
     pub defaults: Defaults,
-    /// Calls per second, by quota name: that of an operation, or of a group such as `symmetric`.
+    /// Calls per second, by quota name. A quota is named after an operation, or after a group such
+    /// as `symmetric`.
     #[serde(default)]
     pub requests: BTreeMap<String, u32>,
     /// The resource quotas of an account or a key.

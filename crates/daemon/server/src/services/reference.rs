@@ -90,7 +90,7 @@ fn entries(service: &Service) -> Vec<Entry> {
     entries
 }
 
-/// Operations that differ only in their names share a row.
+/// Returns the rows of a service's table. Operations that differ only in their names share a row.
 fn rows(entries: &[Entry]) -> String {
     let mut rows: Vec<(Vec<&str>, String)> = Vec::new();
     for entry in entries {

@@ -101,7 +101,8 @@ impl List {
             .transpose()
     }
 
-    /// Returns the token for the page after `position`. That of the last page is empty.
+    /// Returns the token for the page after `position`. Without a position, as on the last page,
+    /// the token is empty.
     fn token(&self, position: Option<&str>) -> Option<PaginationToken> {
         let token = position.map(|position| page_tokens::issue(&self.0, position));
         Some(token.unwrap_or_default().into())

@@ -60,32 +60,36 @@ fn rows_are_sorted_unique_numbered_and_found() {
 fn every_row_needs_the_action_of_its_name() {
     let of_row = |op: &Op| format!("{}:{}", op.service.action_prefix, op.name);
     let of_rows: BTreeSet<String> = operations().map(of_row).collect();
-    // S3 calls many actions otherwise than their operations, and has a test of its own.
+    // S3 is skipped: many of its actions are named differently from their operations, and it has a
+    // test of its own.
     for op in operations().filter(|op| op.resource != ResourceKind::Bucket) {
         match (op.resource, op.actions) {
             (ResourceKind::Account, ["s3:ListAllMyBuckets"]) => {}
             (ResourceKind::Nothing, []) => {}
-            // ListUnusedAccess combines the answers of these two.
+            // ListUnusedAccess combines the answers of these two operations.
             (ResourceKind::Account, ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"]) => {}
-            // SearchEvents returns the same events.
+            // SearchEvents returns the same events as LookupEvents.
             (ResourceKind::Account, ["cloudtrail:LookupEvents"]) => {}
             // SearchKeys and GetKeyReport authorize each property of a key separately.
             (ResourceKind::Account, ["kms:ListKeys"]) => {}
-            // So does ListKeyDependents with each kind of resource.
+            // ListKeyDependents authorizes each kind of resource separately.
             (ResourceKind::Named(_), ["kms:DescribeKey"]) => {}
             // ConfirmKeyLoss completes a scheduled deletion.
             (ResourceKind::OwnKey, ["kms:ScheduleKeyDeletion"]) => {}
-            // Whoever can change a key's policy controls it. Each step needs its own action too.
+            // ReplaceKey needs this action, because a caller who can change a key's policy controls
+            // the key. Each of its steps needs its own action too.
             (ResourceKind::OwnKey, ["kms:PutKeyPolicy"]) => {}
             // ReEncryptParameter rewrites versions.
             (ResourceKind::Named(_), ["ssm:PutParameter"]) => {}
-            // ListIdentityProviders adds the issuers that every account trusts to that list.
+            // ListIdentityProviders returns the list of ListOpenIDConnectProviders, and adds the
+            // issuers that every account trusts.
             (ResourceKind::Account, ["iam:ListOpenIDConnectProviders"]) => {}
-            // Whoever can delete an access key or deny a role everything can end its sessions.
+            // A caller who can delete an access key, or deny a role everything, may also end the
+            // sessions of that key or role.
             (ResourceKind::Named(_), ["iam:DeleteAccessKey", _]) => {}
-            // SettleShares prepares one of these calls.
+            // SettleShares prepares a call of DeleteUser or DeleteRole.
             (ResourceKind::Named(_), ["iam:DeleteUser", "iam:DeleteRole", _]) => {}
-            // ListObjects names the spaces too.
+            // ListSpaces needs this action, because ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}
             // A session with a source identity needs an action of its own.
@@ -100,7 +104,7 @@ fn every_row_needs_the_action_of_its_name() {
             )
             | (ResourceKind::Entity, ["sts:GetFederationToken", "sts:TagSession"]) => {}
             (_, [action]) => assert_eq!(*action, of_row(op)),
-            // IAM User Guide: what a session brings along needs permissions of its own.
+            // IAM User Guide: session tags and a source identity need permissions of their own.
             (
                 ResourceKind::Role | ResourceKind::RoleForToken,
                 [action, "sts:TagSession", "sts:SetSourceIdentity"],
@@ -108,7 +112,8 @@ fn every_row_needs_the_action_of_its_name() {
             | (ResourceKind::Entity, [action, "sts:TagSession"]) => {
                 assert_eq!(*action, of_row(op));
             }
-            // IAM User Guide, "Grant a user permissions to pass a role": an action that no operation has the name of.
+            // IAM User Guide, "Grant a user permissions to pass a role": iam:PassRole is an action
+            // without an operation of that name.
             (ResourceKind::Entity, ["iam:AddRoleToInstanceProfile", "iam:PassRole"]) => {}
             (
                 ResourceKind::Named(_),
@@ -139,7 +144,8 @@ fn every_row_needs_the_action_of_its_name() {
             }
             // Removing a lock can make a key extractable again.
             (ResourceKind::Named(_), ["kmip:RestoreObject", "kmip:UnlockObject"]) => {}
-            // What is done to what the operation makes needs the action of the operation that does it alone.
+            // An operation that also acts on the resource that it creates, for example by tagging
+            // it, needs the action of the operation that does that step alone.
             (
                 ResourceKind::Account
                 | ResourceKind::KeyAndAccount
@@ -190,7 +196,7 @@ fn only_these_operations_reach_keys_of_other_accounts() {
     );
 }
 
-/// The n-th of many changes of one key.
+/// Returns the operation and input of change `number` in a series of changes to one key.
 fn change(key: &Value, number: usize) -> (&'static str, Value) {
     if number.is_multiple_of(2) {
         let tag = json!({"TagKey": format!("tag{number}"), "TagValue": "a"});

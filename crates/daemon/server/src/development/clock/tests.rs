@@ -4,7 +4,7 @@ use super::super::{ControlRequest, Development};
 use super::{move_ahead, tell};
 use crate::workbench::Bench;
 
-/// Moves the clock of `bench`: the time that is told then, or the exception and its text.
+/// Moves the clock of `bench`. Returns the new time, or the exception and its message.
 async fn moved(bench: &Bench, input: &Value) -> Result<String, (&'static str, String)> {
     let (development, body) = (Development::default(), input.to_string());
     let request = ControlRequest {

@@ -17,7 +17,7 @@ use strongroom_service_kms as kms;
 use super::super::duration;
 use crate::services;
 
-/// Longer than any client waits.
+/// The longest delay that a rule may add. It is longer than any client waits.
 const LATENCY_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// A rule as it is configured.
@@ -220,7 +220,8 @@ fn is_named(call: &FaultSubject<'_>, key: &KeyName, text: &str) -> Result<bool, 
     Ok(alias.is_some_and(|alias| alias.record.target == key.id))
 }
 
-/// Refuses a caller that no call could match. A service principal is a domain name.
+/// Validates the `caller` of a rule, and refuses a value that no call could match. Text with a dot
+/// is accepted, because a service principal is a domain name.
 fn caller(text: &str) -> Result<String, &'static str> {
     let text = input::trim(text);
     if !text.starts_with("arn:") && !text.contains('.') {
@@ -229,7 +230,7 @@ fn caller(text: &str) -> Result<String, &'static str> {
     Ok(text.to_owned())
 }
 
-/// Refuses a key that no call could match.
+/// Validates the `key` of a rule, and refuses a value that no call could match.
 fn key(text: &str) -> Result<String, &'static str> {
     let text = input::trim(text);
     match text.parse::<KeyId>() {

@@ -24,13 +24,13 @@ fn development(faults: Value) -> Result<Arc<Development>, String> {
     )?))
 }
 
-/// Has this go wrong on `bench`.
+/// Installs `faults` on `bench`.
 fn break_it(bench: &mut Bench, faults: Value) {
     let core = Arc::get_mut(&mut bench.core).unwrap();
     core.settings.development = Some(development(faults).unwrap());
 }
 
-/// How calls of GenerateRandom end, one letter each.
+/// Calls GenerateRandom `calls` times, and returns one character for the outcome of each call.
 async fn endings(bench: &Bench, calls: usize) -> String {
     let mut endings = String::new();
     for _ in 0..calls {
@@ -89,7 +89,7 @@ async fn a_rule_strikes_the_calls_it_says() {
             "......",
         ),
         (json!([throttled(json!({"key": "alias/a"}))]), "......"),
-        // The next rule meets only what the one before lets through.
+        // The second rule counts only the calls that the first rule lets through.
         (
             json!([throttled(json!({"next": 2})), {"every": 2, "error": "KMSInternalException"}]),
             "TT.I.I",
@@ -135,7 +135,7 @@ async fn a_rule_knows_the_key_by_every_name() {
     ] {
         let rule = json!({"key": name, "error": "KMSInvalidStateException"});
         break_it(&mut bench, json!({"fault": [rule]}));
-        // The ciphertext alone says which key it is.
+        // The request names no key, so the rule must match the key that the ciphertext names.
         let input = json!({"CiphertextBlob": encrypted["CiphertextBlob"]});
         let refused = bench
             .call_in("us-east-1", "Decrypt", &input)
@@ -158,7 +158,7 @@ fn a_rule_that_no_call_could_match_is_refused() {
     }
 }
 
-/// The metadata of a new key.
+/// Creates a key, and returns its metadata.
 async fn made(bench: &Bench) -> Value {
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     made["KeyMetadata"].clone()

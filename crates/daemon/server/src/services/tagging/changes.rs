@@ -1,5 +1,5 @@
 //! TagResources and UntagResources. Each resource is changed by a call to its own service on behalf
-//! of the caller, which is authorized, committed and audited on its own.
+//! of the caller. Each such call is authorized, committed and audited on its own.
 
 use strongroom_aws::error::Refusal;
 use strongroom_aws::json::Json;
@@ -62,7 +62,7 @@ impl Operation for TagResources {
         vec![Target::AccountUnnamed]
     }
 
-    // Map shapes have no bounds.
+    // The number of tags is checked here, because map shapes cannot declare bounds.
     fn check(input: &TagResourcesInput) -> Result<(), Refusal> {
         let constraint = match input.tags.0.len() {
             0 => Constraint::LengthMin(1),
@@ -118,11 +118,11 @@ struct ResourceType {
     service: &'static Service,
     /// The start of the resource field in its ARNs.
     prefix: &'static str,
-    /// Those that add and remove tags.
+    /// The names of the operations that add and remove tags.
     operations: [&'static str; 2],
     /// Returns the members that name the resource with this ARN.
     naming: fn(&str) -> Vec<(&'static str, &str)>,
-    /// The key and the value of a tag.
+    /// The names of the members for a tag's key and value.
     tag_members: [&'static str; 2],
 }
 
@@ -188,6 +188,7 @@ async fn change_all(
 /// Returns the type of `arn`, if this API can tag it. Errors: InvalidParameterException.
 fn resource_type(call: &Call<'_>, arn: &str) -> Result<Option<&'static ResourceType>, Failure> {
     let parts = ArnParts::parse(arn).map_err(|_| invalid(&text::invalid_arn(arn)))?;
+    // The ARN must be in the caller's partition, Region and account. This is checked here because
     // Secrets Manager itself would tag a secret of another account.
     for (field, found, own) in [
         ("Partition", parts.partition, call.region.partition()),

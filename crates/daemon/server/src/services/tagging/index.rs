@@ -23,7 +23,7 @@ use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Cursor;
 use tokio::sync::OwnedMappedMutexGuard;
 
-/// The number of resources that are examined before other work gets its turn.
+/// The number of resources that are examined before the task yields to other work.
 const RESOURCES_AT_ONCE: usize = 64;
 
 /// A resource with at least one tag.
@@ -222,7 +222,6 @@ fn names<V>(map: &BTreeMap<String, V>, after: Option<&str>, limit: usize) -> Vec
     rest.take(limit).map(|(name, _)| name.clone()).collect()
 }
 
-/// The tags of KMS keys.
 #[derive(Default)]
 struct KeyTags(TagIndex);
 
@@ -270,7 +269,6 @@ impl View for KeyTags {
     }
 }
 
-/// The tags of secrets.
 #[derive(Default)]
 struct SecretTags(TagIndex);
 
@@ -312,7 +310,6 @@ impl View for SecretTags {
     }
 }
 
-/// The tags of parameters.
 #[derive(Default)]
 struct ParameterTags(TagIndex);
 

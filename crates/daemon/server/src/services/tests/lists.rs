@@ -13,8 +13,9 @@ use strongroom_store::{
 
 use crate::workbench::Bench;
 
-/// Lists have this many records, of which only some may be read before others go first. The end of a list and the beginning of the
-/// next may come together.
+/// The length of the tested lists. A call may read only `RECORDS_AT_ONCE` records of a list before
+/// it yields. The end of one list and the beginning of the next may be read together, so
+/// `AT_ONCE_MAX` is twice that.
 const COUNT: usize = 3 * RECORDS_AT_ONCE;
 const AT_ONCE_MAX: usize = 2 * RECORDS_AT_ONCE;
 
@@ -57,7 +58,7 @@ impl Engine for Counted {
     }
 }
 
-/// The most records that `call`, which must succeed, reads before it lets others go first.
+/// Returns the most records that `call`, which must succeed, reads without yielding.
 async fn read_at_once<T, E>(store: &Counted, call: impl Future<Output = Result<T, E>>) -> usize {
     let mut call = pin!(call);
     let mut most = 0;
