@@ -1,5 +1,6 @@
-//! Rollback protection for a store: row identities, the root over all rows, and the [`Anchor`] that
-//! issues statements about that root. This module treats statements as opaque, and never decides
+//! Rollback protection for a store. Each row has an [`Identity`], and the [`Root`] is a digest of
+//! all identities. For each new root, the [`Anchor`] issues a [`Statement`]: a record in which the
+//! key process authenticates that root. This module treats statements as opaque, and never decides
 //! whether two stores are the same.
 
 use std::io;
@@ -15,16 +16,16 @@ use crate::engine::StoreError;
 /// The maximum length of a statement.
 pub const STATEMENT_BYTES_MAX: usize = 1024;
 
-/// The length of a sealed value's format and salt, which distinguish it from every other value of
-/// its key.
+/// The length of the format byte and the salt, with which a sealed (encrypted) value begins. The
+/// salt is random, so these bytes distinguish the value from every other value of the same row.
 pub(crate) const HEAD_BYTES: usize = 25;
 
 /// Identifies the content of a row: SHA-256(key ‖ version (u64, big endian) ‖ the value's first 25
 /// bytes), truncated to 128 bits.
 ///
-/// For a shorter value, which is never a sealed one, SHA-256(key) replaces the key, because a row
-/// with a longer key could otherwise hash the same bytes. An identity is never zero, so an `Option`
-/// of it needs no extra space.
+/// A sealed value always has at least 25 bytes. For a shorter value, SHA-256(key) replaces the key,
+/// because a row with a longer key and a shorter value could otherwise hash the same bytes as a
+/// genuine row. An identity is never zero, so an `Option` of it needs no extra space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Identity(NonZero<u128>);
 
@@ -106,7 +107,7 @@ impl KeyedRoot {
         identities: impl Iterator<Item = Identity> + Clone + Send,
     ) -> Self {
         let mut rooted = Self::at(key, Root::default());
-        // The start of a large store waits for this, and two threads halve the time.
+        // Opening a large store waits for this sum, and two threads halve the time.
         rooted.root = std::thread::scope(|scope| {
             let odd = identities.clone().skip(1).step_by(2);
             let odd = scope.spawn(|| rooted.sum(odd));

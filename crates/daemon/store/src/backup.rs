@@ -2,10 +2,11 @@
 //! encrypted as in the data folder. The caller chooses which files to include.
 //!
 //! A backup is `SRBACKUP` ‖ format u16, then frames: kind u8 ‖ length u32 ‖ payload ‖ check (16).
-//! Integers are big endian. The check is the first half of the frame's link, SHA-256(previous link
-//! ‖ kind ‖ length ‖ payload), and the format determines the initial link. This detects a frame
-//! that was accidentally changed, omitted or taken from another backup. Deliberate changes are
-//! detected when the store is compared with its statement. The payloads, in order:
+//! Integers are big endian. The frames form a hash chain: a frame's hash is SHA-256(previous hash ‖
+//! kind ‖ length ‖ payload), and the format determines the initial hash. The check is the first
+//! half of the frame's hash. This detects a frame that was accidentally changed, omitted or taken
+//! from another backup. Deliberate changes are detected when the store is compared with its
+//! [`Statement`](crate::Statement). The payloads, in order:
 //!
 //! | kind | payload |
 //! |---|---|
@@ -30,7 +31,8 @@ use crate::anchor::STATEMENT_BYTES_MAX;
 use crate::sqlite::Inventory;
 use crate::version::StoreVersion;
 
-/// The newest format. The format of a backup is the version that its store needs.
+/// The newest format. The format of a backup is the [`StoreVersion`] that a program needs to open
+/// the store in it.
 const BACKUP_FORMAT: u16 = StoreVersion::NEWEST.number() as u16;
 /// The longest file in a backup, in bytes.
 pub const FILE_BYTES_MAX: usize = 24 << 20;
@@ -117,7 +119,9 @@ impl Kind {
 struct Chain([u8; 32]);
 
 impl Chain {
-    /// Begins a chain that fits no other format. Formats 1 and 2 share theirs, but differ in two bits.
+    /// Begins a chain whose initial hash depends on the format, so that a damaged format number
+    /// fails the first check. Formats 1 and 2 share an initial hash, but their numbers differ in
+    /// two bits, so one flipped bit cannot turn either into the other.
     fn of(version: StoreVersion) -> Self {
         match version <= StoreVersion::V2 {
             true => Self([0; 32]),

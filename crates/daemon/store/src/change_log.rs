@@ -19,11 +19,12 @@ pub struct ChangeLog {
 struct Recent {
     transactions: VecDeque<Logged>,
     writes: usize,
-    /// Whether the limit has displaced a transaction since [`ChangeLog::forget_until`] found a root.
+    /// Whether a transaction was dropped to stay within [`WRITES_MAX`] since
+    /// [`ChangeLog::forget_until`] last found its root.
     has_overflowed: bool,
 }
 
-/// A transaction, with the roots that it connects.
+/// The keys that a transaction wrote, with the store's root before and after it.
 pub(crate) struct Logged {
     pub(crate) before: RootBytes,
     pub(crate) after: RootBytes,
@@ -32,7 +33,7 @@ pub(crate) struct Logged {
 
 impl ChangeLog {
     /// Returns at least the keys that were written since the store had `root`, or `None` if the log
-    /// has no transaction that began there.
+    /// has no transaction that began at `root`.
     pub fn keys_since(&self, root: &RootBytes) -> Option<BTreeSet<Vec<u8>>> {
         let recent = self.recent();
         let first = recent
@@ -50,7 +51,8 @@ impl ChangeLog {
         keys.any(|key| predicate(key))
     }
 
-    /// As [`Self::has_key`], but also true if the limit may have displaced such a key.
+    /// As [`Self::has_key`], but also true if the log has overflowed, because a dropped transaction
+    /// may have written a matching key.
     pub fn may_have_key(&self, predicate: impl Fn(&[u8]) -> bool) -> bool {
         self.has_key(predicate) || self.recent().has_overflowed
     }

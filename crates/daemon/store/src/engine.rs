@@ -50,7 +50,7 @@ pub enum StoreError {
     /// The engine is shutting down.
     #[error("the store is closed")]
     Closed,
-    /// The anchor issued no statement for the store's new state.
+    /// The anchor issued no [`Statement`] for the store's new state.
     #[error("the key process did not confirm the store's rollback anchor")]
     Unanchored,
     /// Another node is the leader, or there is no leader.
@@ -219,9 +219,9 @@ impl Commit {
 /// The disk space that a commit may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Room {
-    /// It is refused while [`Engine::is_full`].
+    /// The commit is refused while [`Engine::is_full`] returns `true`.
     Ordinary,
-    /// See [`Engine::commit_with_reserve`].
+    /// The commit may use the reserved space; see [`Engine::commit_with_reserve`].
     Reserved,
 }
 
@@ -292,7 +292,7 @@ pub struct Health {
     /// [`StoreError::Damaged`].
     pub writable: bool,
     /// Whether the whole store has been read since it was opened. Until then, the engine assumes
-    /// that it did not change while it was closed.
+    /// that the store did not change while it was closed.
     pub surveyed: bool,
 }
 
@@ -336,7 +336,8 @@ pub trait Engine: Send + Sync {
     /// later read sees them.
     fn commit(&self, commit: Commit) -> Pending;
 
-    /// As [`Engine::commit`]. An engine with copies on other nodes gives them the result of `note`.
+    /// As [`Engine::commit`], but attaches a note: opaque bytes that tell other nodes which cache
+    /// entries the commit invalidates. Only an engine with copies on other nodes calls `note`.
     fn commit_with_note(&self, commit: Commit, _note: &dyn Fn() -> Vec<u8>) -> Pending {
         self.commit(commit)
     }
@@ -347,20 +348,25 @@ pub trait Engine: Send + Sync {
         self.commit_with_note(commit, note)
     }
 
-    /// Replaces any number of rows in one atomic step, whatever their versions. An error among
-    /// `rows` undoes all of it. An engine that cannot be the copy of a shared store refuses.
-    /// It may use the reserve, because a revocation reaches a copy only after all earlier commits.
+    /// Replaces any number of rows in one atomic step, whatever their versions. A replica uses this
+    /// to update its local copy of the shared store, and an engine that cannot be such a copy
+    /// refuses. If `rows` yields an error, nothing is changed.
+    ///
+    /// It may use the reserved disk space. A revocation must reach a copy on a full disk, and can
+    /// do so only after all earlier commits have been applied there.
     fn overwrite(&self, _rows: Overwrites) -> Pending {
         Pending::ready(Err(StoreError::Closed))
     }
 
-    /// Takes the rows and the statement of a snapshot. Only a store without an anchor does. If the
-    /// result is not that snapshot, it fails with [`StoreError::Damaged`] and changes nothing.
+    /// Applies the rows and the statement of a backup or journal file. A store that is attached to
+    /// an anchor refuses. If the resulting rows are not those that the file describes, it fails
+    /// with [`StoreError::Damaged`] and changes nothing.
     fn replay(&self, _replay: Replay) -> Pending {
         Pending::ready(Err(StoreError::Closed))
     }
 
-    /// Lists all later anchored transactions in `log`, if this engine can be backed up.
+    /// Records every later transaction that the anchor covers in `log`. An engine that cannot be
+    /// backed up ignores the call.
     fn log_changes(&self, _log: Arc<ChangeLog>) {}
 
     /// Returns the guarantees that the engine currently provides.
@@ -374,18 +380,19 @@ pub trait Engine: Send + Sync {
     /// Returns the store's root under `key`, its statement and its number of rows. Every call on an
     /// engine must pass the same key.
     ///
-    /// The first call blocks while it computes an HMAC for each row, or reads the manifest that was
-    /// written when the store was closed. Later calls block until the current commit has ended.
+    /// The first call blocks while it computes an HMAC for each row, or reads the manifest, a list
+    /// of the rows that was written when the store was closed. Later calls block until the current
+    /// commit has ended.
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError>;
 
-    /// Attaches a measured store to `anchor`, with `statement` as its latest statement. The
-    /// statement becomes durable in the store first, then in the anchor. Every later commit
-    /// advances it.
+    /// Attaches the store to `anchor`, with `statement` as its latest statement. Call
+    /// [`Engine::measure`] first. The statement becomes durable in the store first, then in the
+    /// anchor. Every later commit obtains a new statement.
     fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending;
 
     /// Returns a notification that fires if the store turns out to differ from the result of
     /// [`Engine::measure`], which can be much later. The store then rejects changes until it is
-    /// measured and fastened again.
+    /// measured and attached to its anchor again.
     fn alarm(&self) -> Arc<Notify> {
         Arc::default()
     }

@@ -117,8 +117,8 @@ pub(crate) struct Lock(File);
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // Closing is not enough, because a child that is being forked shares the open file. If
-        // unlocking fails, the lock ends when that child closes it.
+        // Closing the file is not enough to unlock it, because a child that is being forked shares
+        // the open file. If unlocking fails, the lock ends when that child closes the file.
         let _ = flock(&self.0, FlockOperation::Unlock);
     }
 }
@@ -325,8 +325,9 @@ fn take_lock(path: &Path) -> Result<Lock, FolderError> {
         .mode(FILE_MODE)
         .open(path.join(LOCK_FILE))?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-        // Another process has cleared the folder and removed this file, so others could lock a new
-        // one.
+        // The lock is on a file that is no longer at this path: another process has cleared the
+        // folder and removed the file. A third process could create and lock a new lock file, so
+        // this lock excludes nobody.
         Ok(()) if !is_at(&file, &path.join(LOCK_FILE)) => Err(FolderError::InUse),
         Ok(()) => Ok(Lock(file)),
         Err(rustix::io::Errno::WOULDBLOCK) => Err(FolderError::InUse),

@@ -4,10 +4,11 @@ use std::io::Read;
 
 /// The rows of a backup or journal file, to be applied in one transaction.
 pub struct Replay {
-    /// The file.
+    /// The content of the backup or journal file.
     pub source: Box<dyn Read + Send>,
-    /// Whether all rows that the file lacks are removed.
+    /// Whether the file holds the whole store, so that every row that it lacks is removed.
     pub is_full: bool,
-    /// The root that must result. Only a store that was measured can check it.
+    /// The [`Root`](crate::Root) that the store must have afterwards. It is checked only if
+    /// [`Engine::measure`](crate::Engine::measure) has given the store the key of its root.
     pub root: [u8; 32],
 }

@@ -1,6 +1,10 @@
 //! One node's copy of a shared store. Reads are local. The leader commits to the shared store
-//! first, and every node applies the commits in order. Nothing enters the copy unless an
-//! authenticated head vouches for it and continues the copy's history.
+//! first, and every node applies the commits in order.
+//!
+//! Here, the *history* is the sequence of commits in the shared store, and a *term* is one period
+//! in which one node leads. Each transaction rewrites the *head*, an authenticated row that names
+//! the previous head and covers all other rows. Nothing enters the copy unless a head covers it and
+//! continues the copy's history.
 
 pub mod addresses;
 mod fault;
@@ -38,7 +42,8 @@ use terms::Terms;
 /// The number of a node. No two nodes of one history ever have the same.
 pub type NodeId = u32;
 
-/// Identifies one use of a shared store, even among uses by the same domain.
+/// Identifies a history: the commits in one shared store since the rows were uploaded to it. Each
+/// upload has a new identifier, even within one domain.
 pub type HistoryId = [u8; 16];
 
 /// The arguments of [`Replica::open`].
@@ -55,7 +60,7 @@ pub struct ReplicaParts {
     pub lease: Duration,
     /// The keys of the records.
     pub keys: StoreKeys,
-    /// The key under which the copy was measured.
+    /// The key of the copy's root, which was passed to [`Engine::measure`].
     pub root_key: Secret<[u8; 32]>,
     /// The source of salts and term identifiers.
     pub random: Arc<dyn Random>,
@@ -65,11 +70,13 @@ pub struct ReplicaParts {
 pub struct Applied<'a> {
     /// The new position.
     pub position: Position,
-    /// The notes of its commits, or `None` if anything may have changed.
+    /// The notes of the applied commits (see [`Engine::commit_with_note`]), or `None` if anything
+    /// may have changed.
     pub notes: Option<&'a [Vec<u8>]>,
     /// The numbers of the tables that it wrote, or `None` if any may have changed.
     pub tables: Option<&'a [u8]>,
-    /// Whether this node committed it within a running term.
+    /// Whether this node made the change as the leader. This is `false` for the commit that begins
+    /// its term.
     pub is_own: bool,
 }
 
@@ -94,21 +101,23 @@ pub struct Progress {
     pub is_leading: bool,
 }
 
-/// The state of the shared store at a moment after the call began.
+/// The state of the shared store at a moment after [`Replica::confirm`] was called.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Confirmation {
     /// Its last commit.
     pub position: Position,
     /// Its revision.
     pub revision: Revision,
-    /// Changes with each [`Replica::pulse`], and is zero after [`Replica::hand_over`]. It is not
-    /// authenticated, so it may only decide when to attempt a takeover.
+    /// The revision of the leader's heartbeat. It changes with each [`Replica::pulse`], and is zero
+    /// after [`Replica::hand_over`]. It is not authenticated, so use it only to decide when to
+    /// attempt a takeover.
     pub pulse: Revision,
-    /// The process that may act as this node, and the revision that named it.
+    /// The process that may act as this node, and the revision that wrote its row.
     pub owner: Option<(owners::Owner, Revision)>,
 }
 
-/// One node's copy of a shared store. It works only while [`Replica::run`] does.
+/// One node's copy of a shared store. It commits and follows only while [`Replica::run`] is
+/// running.
 pub struct Replica {
     copy: Arc<dyn Engine>,
     shared: Arc<dyn SharedStore>,
@@ -120,14 +129,16 @@ pub struct Replica {
     random: Arc<dyn Random>,
     /// Held from the decision to change the copy until `progress` shows the change.
     writing: tokio::sync::Mutex<()>,
-    /// Held within `writing`, from before the copy shows a change until it has been announced.
+    /// Taken while `writing` is held. It is held from before the copy shows a change until the
+    /// observer and the subscribers have been notified of that change.
     applying: tokio::sync::Mutex<()>,
     held: Mutex<Held>,
     progress: watch::Sender<Progress>,
     index: AtomicU64,
     /// The highest index that the shared store has confirmed.
     confirmed: watch::Sender<u64>,
-    /// Why the copy last failed to follow, until it follows again.
+    /// Why the copy last failed to follow the shared store. It is cleared when the copy follows
+    /// again.
     lag: Mutex<Option<Fault>>,
     altered: Mutex<repairing::Altered>,
     proposals: mpsc::Sender<Proposal>,
@@ -145,7 +156,8 @@ struct Held {
 }
 
 impl Replica {
-    /// Opens the copy. If it holds nothing of this history, it is loaded from the shared store.
+    /// Opens the copy. If the copy holds nothing of this history, [`Replica::run`] loads it from
+    /// the shared store.
     pub fn open(parts: ReplicaParts) -> Result<Self, StoreError> {
         let random = Arc::clone(&parts.random);
         let (proposals, queue) = mpsc::channel(QUEUE_COMMITS_MAX);
@@ -171,7 +183,8 @@ impl Replica {
             observer: std::sync::OnceLock::new(),
         };
         let stored = replica.copy.get(layout::COPY_HEAD)?;
-        // The anchor covers this row, so one that does not open belongs to an earlier history.
+        // The anchor protects the copy's head row against changes. So a head that fails to decrypt
+        // is not damaged: it belongs to an earlier history, and is ignored.
         if let Some(Ok(head)) = stored.map(|entry| replica.open_head(&entry.value)) {
             locked(&replica.held).terms = replica.read_terms()?;
             replica.publish(head, None);
@@ -179,7 +192,8 @@ impl Replica {
         Ok(replica)
     }
 
-    /// Commits proposals and follows the shared store until it is dropped. Runs once.
+    /// Commits the queued changes and follows the shared store, until the future is dropped. A
+    /// second call returns at once.
     pub async fn run(&self, observer: Observer) {
         let queue = locked(&self.queue).take();
         if let (Some(queue), Ok(())) = (queue, self.observer.set(observer)) {
@@ -207,7 +221,7 @@ impl Replica {
         self.index.load(Ordering::Acquire)
     }
 
-    /// Follows [`Replica::progress`].
+    /// Returns a receiver that is notified of each change of [`Replica::progress`].
     pub fn subscribe(&self) -> watch::Receiver<Progress> {
         self.progress.subscribe()
     }
@@ -217,8 +231,8 @@ impl Replica {
         locked(&self.lag).clone()
     }
 
-    /// Waits until every change that the copy shows has been observed. It never waits for the
-    /// shared store.
+    /// Waits until the [`Observer`] has been called for every change that the copy shows. It never
+    /// waits for the shared store.
     pub async fn quiesce(&self) {
         drop(self.applying.lock().await);
     }
@@ -260,7 +274,8 @@ impl Replica {
         })
     }
 
-    /// Fails if the shared store was found at `found` after the copy had reached `before`.
+    /// Fails if `found`, the position just read from the shared store, contradicts the copy's
+    /// history or precedes `before`, the position that the copy had before that read.
     fn check_continues(&self, before: Position, found: Position) -> Result<(), Fault> {
         if self.relation_to(found) == Relation::Diverged {
             return Err(Fault::Diverged);
@@ -332,7 +347,8 @@ impl Replica {
         }
         if let Some(terms) = terms {
             let mut held = locked(&self.held);
-            // Together, so that `relation_to` never sees the terms of another head.
+            // Both are replaced under one lock, so that `relation_to` never sees a head with the
+            // terms of another head.
             (held.terms, held.head) = (terms, Some(Arc::new(head.clone())));
         }
         self.publish(head, Some(revision));

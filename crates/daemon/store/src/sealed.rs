@@ -42,7 +42,7 @@ macro_rules! tables {
             /// The tables that no service declares. The server's catalog lists all.
             pub const BUILT_IN: &[Self] = &[$(Self::$name),*];
 
-            /// Returns the first byte of its stored keys.
+            /// Returns the first byte of the table's stored keys.
             pub const fn number(self) -> u8 {
                 match self {
                     $(Self::$name => $number,)*
@@ -70,8 +70,9 @@ pub struct ServiceTable {
     pub number: u8,
     /// Its name in reports of damage.
     pub name: &'static str,
-    /// If it holds keys or secret values, their name in the plural. A comparison of two histories
-    /// then counts its rows. Omit it if the service names its losses itself.
+    /// If the table holds keys or secret values, their name in the plural. When an operator must
+    /// choose between two histories, the report of losses counts the table's differing rows under
+    /// this name. Use `None` if that report already names the service's losses individually.
     pub holds: Option<&'static str>,
 }
 
@@ -116,8 +117,8 @@ tables! {
     ManagedPolicies = 19,
     /// Unique id -> the user, group, role or managed policy that has it.
     Entities = 20,
-    /// Account, Region, key id, grantee, grant id -> key and grant id. The empty name marks this
-    /// index as complete.
+    /// Account, Region, key id, grantee, grant id -> key and grant id. A record with the empty name
+    /// marks this index as complete.
     GranteeGrants = 21,
     /// Id of a key -> a key that signs the audit log.
     AuditKeys = 22,
@@ -161,7 +162,7 @@ tables! {
     UserMfaDevices = 37,
     /// Storage id of an HSM cluster, record number -> record.
     HsmRecords = 51,
-    /// Storage id of an HSM cluster -> head of its records.
+    /// Storage id of an HSM cluster -> the head (latest state) of its records.
     HsmHeads = 52,
     /// Account, Region, id -> cluster of HSMs.
     HsmClusters = 53,
@@ -173,13 +174,13 @@ tables! {
     ObjectStore = 56,
     /// Nothing -> the last commit of the shared store that this copy holds.
     Head = 60,
-    /// Nothing -> the terms of the shared store's leaders.
+    /// Nothing -> the recent terms of the shared store: the periods in which one node led.
     Terms = 61,
     /// Nothing -> the nodes that share the store.
     Nodes = 62,
 /// Nothing -> the bytes that accounts have written to a nearly full shared store.
 SpaceShares = 64,
-    /// Version and reason, not hidden -> nothing; see [`Marker`].
+    /// Version and reason, both stored in plaintext -> nothing; see [`Marker`].
     Version = 63,
     /// Account, Region, name -> secret of Secrets Manager, without its values.
     Secrets = 80,
@@ -262,9 +263,11 @@ SpaceShares = 64,
     UsedKeys = 230,
     /// ARN of a key -> the accounts whose live data needed it when it was pending deletion.
     NeededKeys = 231,
-    /// Table, shard, page -> last uses that the main store lacks. Only a local store has them.
+    /// Table, shard, page -> last uses of keys and credentials that are not yet in the main store.
+    /// Only a server's local store has these rows.
     DeferredUses = 232,
-    /// Account, Region, key id -> when its imported material expired, until it has all material again.
+    /// Account, Region, key id -> when the key's imported material expired. The row stays until the
+    /// key has all its material again.
     ExpiredKeys = 240,
 }
 
@@ -392,7 +395,8 @@ impl Transaction {
         named.chain(scanned.filter_map(|(place, _)| place.0.first().copied()))
     }
 
-    /// As [`Self::tables`], without the records that it creates.
+    /// As [`Self::tables`], but omits the writes that expect their record to be absent, such as
+    /// creations.
     pub fn replaced_tables(&self) -> impl Iterator<Item = u8> {
         let named = self.writes.iter();
         let replaced = named.filter(|(_, expect, _)| *expect != Expect::Absent);
@@ -468,7 +472,8 @@ impl SealedStore {
             .transpose()
     }
 
-    /// Returns whether the store has `marker`. The anchor authenticates that.
+    /// Returns whether the store has `marker`. The row is not decrypted, because the anchor already
+    /// authenticates which rows exist.
     pub fn has_marker(&self, marker: Marker) -> Result<bool, StoreError> {
         Ok(self.engine.get(&marker.key())?.is_some())
     }
@@ -481,7 +486,8 @@ impl SealedStore {
         })
     }
 
-    /// Returns the commit that gives an empty store the newest version, or `None` for any other.
+    /// Returns the commit that gives an empty store the newest version, or `None` if the store is
+    /// not empty.
     pub fn initial_commit(&self) -> Result<Option<Commit>, StoreError> {
         if !self.engine.scan(&[], None, 1)?.entries.is_empty() {
             return Ok(None);
@@ -585,7 +591,7 @@ impl SealedStore {
         }
     }
 
-    /// Obtains a new statement for the same records; see [`Engine::renew_statement`].
+    /// Obtains a new anchor statement for the same records; see [`Engine::renew_statement`].
     pub fn renew_statement(&self) -> Pending {
         self.engine.renew_statement()
     }

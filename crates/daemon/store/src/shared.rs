@@ -15,14 +15,14 @@ pub const SHARED_WRITES_MAX: usize = 512;
 /// The most bytes of keys and values in one transaction, without the implementation's key prefix.
 pub const SHARED_BYTES_MAX: usize = 1280 * 1024;
 
-/// The lease for which timeouts are stated.
+/// The lease duration that the timeout constants assume; see [`scale_to_lease`].
 const BASE_LEASE: Duration = Duration::from_secs(5);
 
 /// The number of a transaction. Later transactions have larger numbers, and none has zero.
 pub type Revision = u64;
 
-/// A call to a shared store. Every call except [`Feed::next`] ends within a few leases, and
-/// every call may be dropped.
+/// A call to a shared store. Every call except [`Feed::next`] ends within a few times the node's
+/// lease duration, and every call may be dropped.
 pub type SharedCall<'s, T> = Pin<Box<dyn Future<Output = Result<T, SharedError>> + Send + 's>>;
 
 /// Why a call failed. Texts are for operators, and state the cause and the remedy.
@@ -72,7 +72,8 @@ pub struct SharedRow {
 pub struct SharedPage {
     /// The revision that was read.
     pub revision: Revision,
-    /// The rows that exist: in ascending order of keys for a range, else in the requested order.
+    /// The rows that exist: in ascending order of keys from [`SharedStore::read`], and in the
+    /// requested order from [`SharedStore::confirm`].
     pub rows: Vec<SharedRow>,
     /// Whether the range has further rows.
     pub more: bool,
@@ -114,7 +115,7 @@ pub trait SharedStore: Send + Sync {
     fn confirm<'s>(&'s self, keys: &'s [&'s [u8]]) -> SharedCall<'s, SharedPage>;
 
     /// Reads at most `limit` rows with `from <= key < until` as of `revision`, or as of now if
-    /// that is zero. May return fewer rows, but at least one if `more` is set.
+    /// `revision` is zero. May return fewer rows, but at least one if `more` is set.
     fn read<'s>(
         &'s self,
         from: &'s [u8],
@@ -137,13 +138,15 @@ pub trait SharedStore: Send + Sync {
         Vec::new()
     }
 
-    /// Returns `recorded`, an address of this store as operators write it, updated for a new node.
+    /// Takes `recorded`, an address of this store in the form that operators write, and updates it
+    /// to the store's current members. A new node connects to the result.
     fn current_address(&self, recorded: &str) -> String {
         recorded.to_owned()
     }
 }
 
-/// Lengthens a wait for a shared store in proportion to a `lease` of more than five seconds.
+/// Lengthens `wait`, a timeout for the shared store, by the factor by which `lease` exceeds five
+/// seconds. A shorter lease leaves it unchanged.
 pub fn scale_to_lease(wait: Duration, lease: Duration) -> Duration {
     wait.mul_f64(lease.div_duration_f64(BASE_LEASE).max(1.0))
 }

@@ -1,5 +1,9 @@
 //! The embedded engine: one SQLite file, one writer thread with group commit, and a few readers. It
 //! must never acknowledge a commit that is not on disk, nor report a lost key as absent.
+//!
+//! A large store that is closed cleanly leaves a *manifest*, an encrypted list of its rows
+//! (`manifest.rs`). The next start relies on that list, while a background scan, the *survey*,
+//! verifies it (`survey.rs`). The store is *fastened* while it is attached to its [`Anchor`].
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -53,7 +57,7 @@ use writer::{Request, Task, Writer};
 pub const FREE_BYTES_RESERVE: u64 = 16 * 1024 * 1024;
 /// A store with fewer rows is read so quickly that it needs no manifest.
 const MANIFEST_ROWS_MIN: usize = 1 << 16;
-/// 256 MiB.
+/// The default of [`SqliteOptions::surveyed_pages_max`]: 256 MiB.
 const SURVEYED_PAGES_MAX: u32 = 1 << 16;
 
 const STORE_FILE: &str = "store.db";
@@ -109,7 +113,8 @@ struct Shared {
     folder: PathBuf,
     /// The keys that exist, as of the last commit.
     keys: RwLock<KeySet>,
-    /// Whether `keys` is loaded. It is not while a manifest awaits the key that decrypts it.
+    /// Whether `keys` is loaded. After a start with a manifest, it is not loaded until `measure`
+    /// supplies the key that decrypts the manifest, or `Sqlite::list` reads the rows instead.
     is_listed: AtomicBool,
     /// Whether all rows were read since the store was opened.
     is_surveyed: AtomicBool,
@@ -117,7 +122,8 @@ struct Shared {
     survey_ends: Arc<AtomicBool>,
     /// See [`Engine::alarm`].
     alarm: Arc<Notify>,
-    /// Held while a commit becomes visible. Any other holder sees the file and `keys` agree.
+    /// Held by the writer while a commit becomes visible. A reader that holds it therefore sees the
+    /// file and `keys` in agreement.
     settling: Mutex<()>,
     /// Held by the writer through all of a transaction.
     anchorage: Mutex<AnchorState>,
@@ -127,13 +133,14 @@ struct Shared {
     change_log: OnceLock<Arc<ChangeLog>>,
 }
 
-/// The store's connection to its rollback anchor. Once measured, a store accepts changes only while
-/// it is anchored.
+/// The store's connection to its rollback anchor. Once `measure` has been called, the store accepts
+/// changes only while it is fastened.
 struct AnchorState {
     /// The statement in the file.
     statement: Option<Vec<u8>>,
     rooted: Option<KeyedRoot>,
-    /// Whether `rooted` is the root that `measure` last reported. Fastening requires that.
+    /// Whether `rooted` is the root that `measure` last reported. The store can be fastened only
+    /// while this holds, because the caller has compared that root with the anchor.
     is_told: bool,
     fastened: Option<Fastened>,
     unread: Option<Unread>,
@@ -286,8 +293,8 @@ impl Sqlite {
         Ok(())
     }
 
-    /// Loads the key set from the manifest, or else from the file. After an error, the next call
-    /// reads the file again.
+    /// Loads the key set from the manifest, or from the rows of the database if the manifest is
+    /// unusable. After an error, the next call reads the rows again.
     fn take_stock(
         &self,
         unread: Unread,
@@ -407,7 +414,8 @@ impl Engine for Sqlite {
     }
 
     fn is_full(&self) -> bool {
-        // Like the writer, which refuses changes if it cannot measure the disk.
+        // A disk that cannot be measured counts as full, because the writer refuses changes then
+        // too.
         statvfs(&self.shared.folder).map_or(0, |disk| free_bytes(&disk)) < self.free_bytes_reserve
     }
 
@@ -450,7 +458,8 @@ impl Drop for Sqlite {
     fn drop(&mut self) {
         self.queue = None;
         if let Some(writer) = self.writer.take() {
-            // A writer that panicked has already dropped what waited; nothing is left to finish.
+            // If the writer panicked, it has already dropped the queued commits, so nothing is left
+            // to finish.
             let _ = writer.join();
         }
     }

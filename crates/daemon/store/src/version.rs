@@ -1,8 +1,9 @@
 //! The stored version, which keeps older programs away from records that they would misread.
 //!
-//! It consists of [`Marker`] rows, whose keys are not hidden. The transaction that changes one also
-//! changes the numbers that every release checks: the SQLite schema version and the format of the
-//! shared store's head. Backups take their format from the former. See `docs/design/versions.md`.
+//! The version is stored as [`Marker`] rows, whose keys are in plaintext. The transaction that
+//! writes a marker also changes the numbers that every release checks: the SQLite schema version,
+//! and the format of the head row in a shared store. Backups take their format from the schema
+//! version. See `docs/design/versions.md`.
 
 use std::fmt;
 
@@ -30,7 +31,8 @@ pub enum StoreVersion {
 pub enum Marker {
     /// The upgrade to this version was finalized.
     Finalized(StoreVersion),
-    /// The server was restored. Programs of version 1 would ignore its hold and its history.
+    /// The server was restored. A program of version 1 would ignore that the server is on hold, and
+    /// that it has begun a new backup history.
     Restored,
 }
 

@@ -40,7 +40,8 @@ fn an_identity_is_of_key_version_and_head() {
     assert_eq!(all[0], Identity::of(b"k", 1, &[0; 25]));
 }
 
-/// Key, version and head have one length together: what one part gives up another cannot take.
+/// The hash covers key, version and value without their lengths. Moving the boundaries between
+/// them, so that the same bytes form another row, must not give the same identity.
 #[test]
 fn a_shorter_value_of_a_longer_key_has_another_identity() {
     let (key, version, head) = ([b'k'; 33], 7_u64, [9; 25]);

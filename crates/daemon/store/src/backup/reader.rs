@@ -63,7 +63,8 @@ impl<R: Read> BackupReader<R> {
         self.frames.offset
     }
 
-    /// Returns its place in a journal, if it has one. Call it before the rows are read.
+    /// Returns the payload of the link frame, which gives this file's place in a journal, or `None`
+    /// if the file has no link frame. Call it before the rows are read.
     pub fn link(&mut self) -> Result<Option<&[u8]>, BackupFault> {
         let frame = self.frame()?;
         let frame = self.next.insert(frame);
@@ -106,7 +107,8 @@ impl<R: Read> BackupReader<R> {
             .map(drop)
     }
 
-    /// Returns the fault to report if rows turn out to be missing.
+    /// Passes each row to `take`, and fails on a row that `is_valid` rejects. On success, returns
+    /// the fault that the caller should report if it finds that rows are missing.
     fn read_rows<E: From<BackupFault>>(
         &mut self,
         is_valid: fn(&Row<'_>) -> bool,

@@ -25,7 +25,7 @@ const ROWS: [Row<'static>; 2] = [
 ];
 const FILES: [(&str, &[u8]); 2] = [("hsm.seal", b"sealed"), ("empty", b"")];
 
-/// What is read of a backup.
+/// Everything that a reader returns for one backup.
 #[derive(Debug, PartialEq)]
 struct Content {
     head: Head,
@@ -138,7 +138,8 @@ fn a_changed_bit_never_turns_one_format_into_another() {
     }
 }
 
-/// Each frame is right by itself, but not where it stands.
+/// Joins the start of one backup to the end of another. A frame that is valid in its own backup
+/// must be rejected in the other.
 #[test]
 fn backups_that_are_mixed_up_are_found() {
     let whole = written(&ROWS);
@@ -203,7 +204,8 @@ fn another_format_is_refused_in_words() {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// What a check would refuse first is given a right one, so that the parsers behind it see everything.
+    /// The random frames get correct checks, because the reader would otherwise reject them before
+    /// their payloads reach the parsers.
     #[test]
     fn no_backup_makes_the_reader_panic(
         frames in prop::collection::vec((0_u8..6, prop::collection::vec(any::<u8>(), 0..80)), 0..5),

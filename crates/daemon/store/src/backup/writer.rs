@@ -1,5 +1,6 @@
-//! Writes a backup sequentially. Each call takes the destination, so the caller can change it after
-//! the rows, which come first because reading them holds up the store.
+//! Writes a backup sequentially. The rows come first, because the store's write-ahead log grows for
+//! as long as they are being read. Each call takes the destination, so the caller can switch to
+//! another destination after the rows.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -28,7 +29,7 @@ impl BackupWriter {
         Ok(writer)
     }
 
-    /// Adds its place in a journal. Call it before any row.
+    /// Adds the link frame, which gives this file's place in a journal. Call it before any row.
     pub fn link(&mut self, out: &mut dyn Write, link: &[u8]) -> io::Result<()> {
         self.frame(out, Kind::Link, link)
     }

@@ -72,8 +72,8 @@ impl FolderDraft {
 
     /// Turns the draft into a data folder for `kind`, durably.
     pub fn finish(self, kind: Kind) -> Result<(), FolderError> {
-        // Written before anything is moved, so that a full disk leaves a draft that can be
-        // discarded.
+        // The format file is written before anything is moved. If the disk is full, the call then
+        // fails while the whole draft is still in its subfolder and can be discarded.
         write_format(&self.content, kind)?;
         Ok(move_content(&self.path)?)
     }
@@ -101,7 +101,7 @@ impl Drop for FolderDraft {
         if !self.content.exists() {
             return;
         }
-        // The next draft in this folder removes any remains.
+        // Errors are ignored, because the next draft in this folder removes any remains.
         let _cleared = clear(&self.path);
         let _unlocked = fs::remove_file(self.path.join(LOCK_FILE));
         if self.is_new {

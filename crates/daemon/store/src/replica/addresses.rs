@@ -1,4 +1,5 @@
-//! The addresses that nodes announce outside the history, where no leader is needed to write.
+//! The addresses that nodes announce to each other. These rows are outside the sequence of commits,
+//! so a node can write its address without a leader.
 
 use super::{NodeId, layout};
 use crate::shared::{Revision, SharedError, SharedRow, SharedStore, SharedTransaction};
@@ -13,8 +14,8 @@ pub async fn read(
     Ok(shared.read(&from, &until, 0, 1).await?.rows.pop())
 }
 
-/// Replaces the announcement of `node` that was written at `revision`, or creates it if that is
-/// zero. Returns `false` if it has changed since.
+/// Replaces the announcement of `node` that was written at `revision`, or creates the announcement
+/// if `revision` is zero. Returns `false` if the announcement has changed since.
 pub async fn write(
     shared: &dyn SharedStore,
     node: NodeId,

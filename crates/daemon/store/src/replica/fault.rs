@@ -1,4 +1,5 @@
-//! Why a copy cannot follow its shared store, with the remedy for each cause.
+//! Why a copy cannot follow its shared store, with the remedy for each cause. The *head* is the
+//! authenticated row that describes the shared store's last commit.
 
 use crate::engine::StoreError;
 use crate::shared::SharedError;
@@ -23,16 +24,16 @@ pub enum Fault {
     /// The shared store has no head.
     #[error("etcd has no store under this prefix; {START_OVER}")]
     Empty,
-    /// Its head was not written by this cluster.
+    /// The shared store's head was not written by this cluster.
     #[error("the store under this prefix in etcd belongs to another cluster; {START_OVER}")]
     Foreign,
-    /// Its rows are not those that its head describes.
+    /// The shared store's rows differ from the rows that its head describes.
     #[error(
         "records in etcd were changed, added or removed by something other than a node; \
          {START_OVER}"
     )]
     Altered,
-    /// Its head is older than the copy.
+    /// The shared store's head is older than the copy.
     #[error(
         "etcd is at index {shared}, older than this node's copy at {copy}, as after \
          restoring a snapshot; {START_OVER}"
@@ -43,13 +44,13 @@ pub enum Fault {
         /// The index of the copy.
         copy: u64,
     },
-    /// Its history does not contain the copy's last commit.
+    /// The shared store's history does not contain the copy's last commit.
     #[error(
         "the history in etcd differs from this node's copy, as after restoring a \
          snapshot; {START_OVER}"
     )]
     Diverged,
-    /// The copy is older than every term that the shared store remembers.
+    /// The copy is older than every term (period of one leader) that the shared store remembers.
     #[error(
         "this node cannot verify that etcd continues its copy, because the leader changed \
          too often while it was offline; remove the node and join it again"

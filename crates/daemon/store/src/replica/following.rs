@@ -1,5 +1,5 @@
-//! Applies the shared store's transactions to the copy, each only if it is the authentic successor
-//! of the last.
+//! Applies the shared store's transactions to the copy as they arrive on the [`Feed`]. A
+//! transaction is applied only if it is the authentic successor of the copy's last commit.
 
 use std::time::Duration;
 
@@ -9,9 +9,10 @@ use crate::shared::{Feed, Revision, SharedCommit, SharedError, scale_to_lease};
 
 /// How long the feed may be silent while the shared store is known to be ahead.
 const STALL_TIMEOUT: Duration = Duration::from_secs(1);
-/// After so many stalls in a row, the rows are compared instead.
+/// After this many stalls in a row, the copy is reloaded: all its rows are compared with the shared
+/// store.
 const STALLS_MAX: u32 = 3;
-/// The pause after a failure that may pass, and after any other.
+/// The pause after a transient fault. `FAULT_PAUSE` follows any other fault.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const FAULT_PAUSE: Duration = Duration::from_secs(2);
 
@@ -49,7 +50,8 @@ impl Replica {
 
     /// Applies transactions until the feed must be replaced.
     async fn stream(&self, mut feed: Box<dyn Feed>, cursor: &mut Cursor) -> Result<(), Fault> {
-        // A feed that delivers only pulses does not restart the timeout.
+        // The timeout is created outside the loop, so that a feed that delivers only the leader's
+        // heartbeats, and no commits, still counts as stalled.
         let mut stall = Box::pin(self.stall());
         loop {
             let next = tokio::select! {
@@ -72,7 +74,8 @@ impl Replica {
             match self.apply_next(commit).await {
                 Ok(()) => (cursor.revision, cursor.stalls) = (Some(revision), 0),
                 Err(fault @ Fault::Copy(_)) => return Err(fault),
-                // The reload finds out whether the store or only its feed is wrong.
+                // The transaction is not the authentic successor. Reloading the copy shows whether
+                // the shared store itself is wrong, or only its feed.
                 Err(_) => {
                     cursor.revision = None;
                     return Ok(());
@@ -82,7 +85,8 @@ impl Replica {
         }
     }
 
-    /// Completes when the copy has made no progress towards a confirmed index for a while.
+    /// Completes when the shared store is known to be ahead of the copy, and the copy has then
+    /// applied no commit for [`STALL_TIMEOUT`], scaled to the lease.
     async fn stall(&self) {
         let mut confirmed = self.confirmed.subscribe();
         loop {

@@ -17,7 +17,8 @@ pub struct Position {
     /// Counts the commits of the history.
     #[n(0)]
     pub index: u64,
-    /// The random identifier of the leader's term. A term never proposes an index twice.
+    /// The random identifier of the term, the period of one leader in which the commit was made.
+    /// Within a term, no index is proposed twice, so index and term identify one commit.
     #[n(1)]
     pub term: u64,
 }
@@ -37,19 +38,23 @@ pub(super) struct Head {
     /// The root of all rows except the head.
     #[cbor(n(4), with = "minicbor::bytes")]
     pub(super) root: [u8; 32],
-    /// See [`digest`].
+    /// The [`digest`] of the rows that the transaction wrote.
     #[cbor(n(5), with = "minicbor::bytes")]
     pub(super) writes: [u8; 32],
-    /// The notes of the transaction's commits, or `None` if one had none.
+    /// The notes of the transaction's commits (see
+    /// [`Engine::commit_with_note`](crate::Engine::commit_with_note)), or `None` if a commit had no
+    /// note or the notes were too large.
     #[cbor(n(6), with = "notes", has_nil)]
     pub(super) notes: Option<Vec<Vec<u8>>>,
-    /// The version that a program needs to follow this head. It is the head's format.
+    /// The version that a program needs to follow this head. It is stored as the head's format
+    /// byte.
     #[cbor(skip)]
     pub(super) version: StoreVersion,
 }
 
 impl Head {
-    /// Index (8, big-endian), then format (1) ‖ CBOR sealed as a value of `history`.
+    /// Encodes and encrypts the head: index (8, big-endian) ‖ sealed value. The value is format (1)
+    /// ‖ CBOR, and its associated data binds it to `history` and the index.
     pub(super) fn seal(&self, records: &SealedStore, history: &HistoryId) -> Vec<u8> {
         let index = self.position.index.to_be_bytes();
         let sealed = records.seal_value(&[PURPOSE, history, &index].concat(), &self.to_bytes());

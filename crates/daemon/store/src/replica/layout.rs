@@ -5,15 +5,16 @@ use crate::engine::{Entry, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::sealed::Table;
 use crate::shared::SharedWrite;
 
-/// The sealed head, or [`MOVED`].
+/// The key of the sealed [`Head`], or of a value that begins with [`MOVED`].
 pub(super) const HEAD: &[u8] = b"head";
-/// Rewritten by the leader to show that it runs.
+/// The key of the heartbeat, which the leader rewrites to show that it runs.
 pub(super) const PULSE: &[u8] = b"pulse";
-/// Reserves the prefix for one history.
+/// The key that reserves the etcd prefix for one history. Its value is the history's identifier.
 pub(super) const CLAIM: &[u8] = b"claim";
 /// Precedes the number of a node whose invitation is unused.
 pub(super) const INVITATIONS: &[u8] = b"i/";
-/// Precedes the number of a node whose sealed address differs, or once differed, from the roster's.
+/// Precedes the number of a node, in the key of its announced address. The key exists only if that
+/// address differs, or once differed, from the address in the cluster's list of nodes.
 pub(super) const ADDRESSES: &[u8] = b"a/";
 /// Precedes the number of a node, in the key that names its owning process.
 pub(super) const OWNERS: &[u8] = b"o/";
@@ -26,7 +27,7 @@ pub(super) const MOVED: &[u8] = b"moved";
 
 /// The key of the head in a copy.
 pub(super) const COPY_HEAD: &[u8] = &[Table::Head.number()];
-/// The key of the row that lists the terms.
+/// The key of the row that lists the recent terms (periods of one leader).
 pub(super) const TERMS: &[u8] = &[Table::Terms.number()];
 
 /// The bytes that the shared store needs for a row beyond its key and value.

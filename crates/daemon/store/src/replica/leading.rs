@@ -1,6 +1,7 @@
-//! The leader's side: takes over, and commits groups of proposals to the shared store. Every
-//! transaction compares the head's revision, which fences a former leader. A term ends with the
-//! first transaction that is not known to have succeeded.
+//! The leader's side: takes over, and commits groups of proposals (queued commits) to the shared
+//! store. Every transaction requires that the [`Head`] is unchanged, so a former leader cannot
+//! commit after another node has taken over. A *term*, the period in which this node leads, ends
+//! with the first transaction that is not known to have succeeded.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +24,8 @@ use crate::version::{Marker, StoreVersion};
 /// The room that a transaction leaves for the notes in its head, and for the rest of the head.
 const NOTES_BYTES_MAX: usize = 96 * 1024;
 const HEAD_BYTES_MAX: usize = NOTES_BYTES_MAX + 4096;
-/// The most rows, and bytes of rows, in one transaction. The head and the pulse are the others.
+/// The most rows, and bytes of rows, in one transaction. Two further writes are reserved for the
+/// head and the heartbeat.
 const GROUP_ROWS_MAX: usize = SHARED_WRITES_MAX - 2;
 const GROUP_BYTES_MAX: usize = SHARED_BYTES_MAX - HEAD_BYTES_MAX;
 /// How long a transaction without an answer is sent again. It outlasts an election in etcd.
@@ -34,12 +36,13 @@ const RESEND_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Proposal {
     commit: Commit,
     note: Option<Vec<u8>>,
-    /// The term in which it was decided.
+    /// The term in which the commit was proposed. It is refused in any later term.
     term: u64,
     reply: Reply,
 }
 
-/// Answers [`StoreError::Uncertain`] if the writer is dropped first.
+/// The channel for a proposal's result. It answers [`StoreError::Uncertain`] if it is dropped
+/// without a result, as when the writer is cancelled.
 struct Reply(Option<oneshot::Sender<Result<Outcome, StoreError>>>);
 
 /// Proposals that share a transaction. None depends on a key that another writes.
@@ -122,7 +125,8 @@ impl Replica {
         if self.index() > 0 {
             return Ok(false);
         }
-        // The head of an earlier history was not uploaded.
+        // The copy may still have the head row of an earlier history. That row was not uploaded, so
+        // it must not count in the root of the shared store.
         let stale = self.identity(layout::COPY_HEAD)?;
         let rooted = KeyedRoot::at(&self.root_key, self.copy.measure(&self.root_key)?.root);
         let root = rooted.moved([(stale, None)].into_iter());
@@ -214,7 +218,8 @@ impl Replica {
         }
     }
 
-    /// Returns the outcome of a proposal that needs no transaction.
+    /// Checks a proposal against the copy. Returns its outcome if it conflicts or writes nothing,
+    /// and `None` if it must be sent to the shared store.
     fn decide(&self, proposal: &Proposal) -> Result<Option<Outcome>, StoreError> {
         let progress = self.progress();
         if !progress.is_leading || progress.position.term != proposal.term {
@@ -355,7 +360,8 @@ impl Replica {
                     version: write.expect.next_version().ok_or(StoreError::TooLarge)?,
                     value: value.clone(),
                 }),
-                // The feed omits the deletion of an absent key.
+                // The shared store's feed omits the deletion of an absent key. If the head's digest
+                // of the writes included it, the other nodes would reject the transaction.
                 Change::Delete if write.expect == Expect::Absent => continue,
                 Change::Delete => None,
             };
@@ -386,8 +392,9 @@ impl Replica {
                 (Ok(None), Some(earlier)) => SharedError::clone(earlier),
                 (Err(error), _) => error,
             };
-            // An earlier attempt may have succeeded. etcd also applies a transaction that it
-            // reports as exceeding its quota.
+            // Read the head to learn whether the transaction took effect despite the error: an
+            // earlier attempt may have succeeded, and etcd can apply a transaction that it reports
+            // as exceeding its quota.
             if let Ok(mut page) = self.shared.confirm(&[layout::HEAD]).await {
                 let is_full = matches!(error, SharedError::Full(_)) && unanswered.is_none();
                 match page.rows.pop() {
@@ -407,7 +414,8 @@ impl Replica {
         }
     }
 
-    /// Writes the pulse unless a commit came first, which is a pulse too.
+    /// Writes the heartbeat, or deletes it if `value` is `None`. Nothing is written if a commit
+    /// comes first, but every commit rewrites the heartbeat too.
     async fn write_pulse(&self, value: Option<Vec<u8>>) -> Result<(), Fault> {
         let Some((_, guard_revision)) = self.last_commit() else {
             return Ok(());
@@ -432,8 +440,9 @@ impl Replica {
     }
 }
 
-/// Returns whether a full disk refuses `commit`. The list of nodes can always change: a revocation
-/// needs a leader that was admitted, and waits for nodes that are not marked absent.
+/// Returns whether a full disk refuses `commit`. A change to the list of nodes is never refused,
+/// because a revocation on a full disk can depend on one. The revocation needs a leader that has
+/// been admitted to that list, and it waits for every node that the list does not mark as absent.
 fn is_ordinary(commit: &Commit, room: Room) -> bool {
     let is_of_nodes = |write: &Write| write.key.first() == Some(&Table::Nodes.number());
     room == Room::Ordinary && !commit.writes.is_empty() && !commit.writes.iter().any(is_of_nodes)

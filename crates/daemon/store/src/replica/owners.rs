@@ -1,5 +1,5 @@
-//! The row that names the one process that may act as a node. It is outside the history, so no
-//! leader is needed to write it.
+//! The row that names the one process that may act as a node. The row is outside the sequence of
+//! commits, so no leader is needed to write it.
 
 use super::{NodeId, layout};
 use crate::shared::{Revision, SharedError, SharedRow, SharedStore, SharedTransaction};
@@ -19,7 +19,8 @@ pub struct Owner {
     pub is_challenged: bool,
 }
 
-/// Returns the owner in `row`, and its revision. An unreadable row names a process that never answers.
+/// Returns the owner in `row`, and the row's revision. A malformed row yields an all-zero instance,
+/// so it looks like the row of a process that no longer runs.
 pub(super) fn decode(row: &SharedRow) -> (Owner, Revision) {
     let instance = row.value.get(1..).and_then(|bytes| bytes.try_into().ok());
     let owner = Owner {
@@ -29,8 +30,8 @@ pub(super) fn decode(row: &SharedRow) -> (Owner, Revision) {
     (owner, row.revision)
 }
 
-/// Replaces or removes the row of `node` that was written at `revision`, or creates it if that is
-/// zero. Returns the new revision, or `None` if the row has changed.
+/// Replaces or removes the row of `node` that was written at `revision`, or creates the row if
+/// `revision` is zero. Returns the new revision, or `None` if the row has changed.
 pub async fn write(
     shared: &dyn SharedStore,
     node: NodeId,

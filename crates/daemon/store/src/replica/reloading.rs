@@ -1,5 +1,6 @@
-//! Brings a copy up to date when the feed cannot: compares all rows with the shared store, and
-//! writes the differences in one transaction that commits only if the head vouches for the result.
+//! Brings a copy up to date when the shared store's feed of transactions cannot. It compares all
+//! rows with the shared store, and writes the differences in one transaction. That transaction
+//! commits only if the shared rows have the root that the [`Head`] states.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ const RANGE_PAGES: u64 = 3;
 
 type Difference = (Vec<u8>, Option<Entry>);
 
-/// Differences on their way to the copy's writer. `None` completes them.
+/// Differences on their way to the copy's writer. `None` marks the end, and lets the writer commit.
 type Batch = Option<Vec<Difference>>;
 
 /// The rows of the copy in ascending order, read page by page.
@@ -32,7 +33,8 @@ struct CopyRows<'c> {
 }
 
 impl Replica {
-    /// Makes the copy equal to the shared store, and returns the revision that it then has.
+    /// Makes the copy equal to the shared store, and returns the revision of the shared store that
+    /// the copy then matches.
     pub(super) async fn reload(&self) -> Result<Revision, Fault> {
         let before = self.progress().position;
         let page = self.shared.confirm(&[layout::HEAD]).await?;
@@ -54,7 +56,8 @@ impl Replica {
         let compared = self.compare(&head, page.revision, &batches).await;
         let _applying = self.applying.lock().await;
         if compared.is_ok() {
-            // A writer that no longer receives reports its own error.
+            // Sending fails only if the copy's writer has stopped, and `written` then has its
+            // error.
             let head_row = layout::head_row(&head, row.value);
             let _sent = batches.send(Some(vec![head_row])).await;
             let _sent = batches.send(None).await;
@@ -68,8 +71,9 @@ impl Replica {
         Ok(page.revision)
     }
 
-    /// Fails unless `head` descends from the copy's last commit. The terms that this relies on are
-    /// only known to be those of `head` once the root has been compared.
+    /// Fails unless `head` descends from the copy's last commit, according to the shared store's
+    /// list of terms. This is only an early check: the list is not known to belong to `head` until
+    /// `compare` has verified the root.
     async fn check_descends(&self, head: &Head, revision: Revision) -> Result<(), Fault> {
         let (key, _) = layout::encode(layout::TERMS, None);
         let until = [&key, &[0][..]].concat();
@@ -121,7 +125,8 @@ impl Replica {
                     self.check_terms(head, &entry)?;
                 }
                 if own.skip_to(Some(&key), &mut differences)?.as_ref() != Some(&entry) {
-                    // The root covers only the salt of a value.
+                    // The root covers only the first bytes of a value, up to its salt. Decrypting
+                    // the value authenticates the rest.
                     let opened = self.records.open(&key, entry.version, &entry.value);
                     opened.map_err(|_| Fault::Altered)?;
                     differences.push((key, Some(entry)));
@@ -155,8 +160,9 @@ impl<'c> CopyRows<'c> {
         }
     }
 
-    /// Returns the entry of `key`, and adds a deletion for each row before it. Without a key, adds
-    /// one for each remaining row.
+    /// Advances to `key` and returns the copy's entry for it, if any. Adds a deletion for each row
+    /// that it skips, because the shared store lacks those rows. If `key` is `None`, it skips all
+    /// remaining rows.
     fn skip_to(
         &mut self,
         key: Option<&[u8]>,
@@ -179,11 +185,13 @@ impl<'c> CopyRows<'c> {
     }
 }
 
-/// Returns a key a few pages after a page from `first` to `last`. etcd walks a whole range to
-/// return its first rows, so ranges without such a bound would make a reload quadratic.
+/// Estimates a key that lies a few pages beyond a page with the keys `first` to `last`, as the end
+/// of the next range to request. etcd walks a whole range to return its first rows, so a reload
+/// would take quadratic time if every range reached to the last row.
 fn range_end(first: &[u8], last: &[u8]) -> Vec<u8> {
     let common = first.iter().zip(last).take_while(|(a, b)| a == b).count();
-    // One common byte leaves room for a carry.
+    // The numbers below include the last byte that both keys share, so that the addition has room
+    // for a carry.
     let start = common.saturating_sub(1);
     let number = |key: &[u8]| {
         let bytes = key.iter().skip(start).chain(std::iter::repeat(&0)).take(8);

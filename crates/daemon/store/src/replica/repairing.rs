@@ -1,5 +1,6 @@
-//! Rows that something other than a node writes to the shared store. No copy takes them, but a
-//! reload would fail, so the leader restores them from its copy.
+//! Repairs rows that something other than a node has written to the shared store. No copy applies
+//! such a write, but a node that reloads all rows would find a wrong root and fail. The leader
+//! therefore restores the rows from its copy.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -39,7 +40,8 @@ impl Replica {
         altered.has_overflowed || !altered.keys.is_empty()
     }
 
-    /// Returns whether rows differ, or were found to within `age` and have been restored.
+    /// Returns whether rows differ now, or a row was found to differ within the last `age`, even if
+    /// it has been restored since.
     pub fn was_altered_within(&self, age: Duration) -> bool {
         let last_found = locked(&self.altered).last_found;
         self.is_altered() || last_found.is_some_and(|found| found.elapsed() < age)
@@ -81,7 +83,9 @@ impl Replica {
         Ok(())
     }
 
-    /// Notes which of `writes`, made without a head, differ from the copy. A repair does not.
+    /// Handles a transaction that wrote no head, and so is not a commit of the cluster. Marks each
+    /// row of `writes` that differs from the copy as altered. A row that equals the copy's, as
+    /// after a repair, loses that mark.
     pub(super) fn note_foreign(&self, writes: Vec<SharedWrite>) -> Result<(), StoreError> {
         for (key, value) in writes {
             let is_right = self.expected(&key)? == value;

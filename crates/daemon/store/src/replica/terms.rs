@@ -1,4 +1,5 @@
-//! The list of recent terms, which proves whether one position descends from another.
+//! The list of recent terms. A term is one period in which one node leads. The list proves whether
+//! one [`Position`] descends from another.
 
 use super::head::Position;
 use super::layout;
@@ -6,7 +7,7 @@ use crate::engine::{Entry, Expect, StoreError};
 use crate::sealed::SealedStore;
 
 const FORMAT: u8 = 1;
-/// The most terms that are remembered. A node that misses more must join again.
+/// The most terms that are remembered. A node that is offline for more terms must join again.
 const TERMS_MAX: usize = 4096;
 
 /// How a position relates to a history.

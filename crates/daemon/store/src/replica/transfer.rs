@@ -15,9 +15,9 @@ use crate::shared::{
 
 /// The rows that are read from either store at a time.
 const PAGE_ROWS: usize = 256;
-/// How long a running node may take to write after the leader has died.
+/// How long a running node may take to write a heartbeat after the leader has died.
 const TAKEOVER_TIME: Duration = Duration::from_secs(4);
-/// How long a running node may take to write after the leader has stopped cleanly.
+/// How long a running node may take to write a heartbeat after the leader has stopped cleanly.
 const HANDOVER_TIME: Duration = Duration::from_millis(1500);
 
 /// Why a transfer failed.
@@ -105,7 +105,7 @@ pub async fn upload(
     let guard = (layout::CLAIM, claim(shared, history).await?);
     let uploaded = copy_rows(copy, shared, guard).await;
     if uploaded.is_err() {
-        // The first error says more than any that follows from it.
+        // A failure of the cleanup is ignored, because the error of the upload is more useful.
         let _removed = withdraw(shared, history).await;
     }
     uploaded
@@ -189,7 +189,8 @@ pub async fn open_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<(
     write(shared, (&key, 0), marker).await.map(drop)
 }
 
-/// Takes the open invitation of `node`. The leader checks it again when the node first connects.
+/// Marks the open invitation of `node` as used. The leader checks the invitation again when the
+/// node first connects.
 pub async fn use_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<(), TransferError> {
     let key = invitation_key(node);
     let open = get(shared, &key).await?;

@@ -14,8 +14,8 @@ use crate::backup::{BackupFault, BackupReader};
 use crate::replay::Replay;
 use crate::version::StoreVersion;
 
-/// Rows arrive in random order, so the cache grows with the index. It stays below the memory that a
-/// server needs for the same rows.
+/// Rows arrive in random key order, so SQLite's page cache must grow with the index to keep inserts
+/// fast. This size per row stays below the memory that a server needs for the same rows.
 const CACHE_BYTES_PER_ROW: usize = 32;
 const CACHE_MEBIBYTES_MIN: usize = 1;
 
@@ -24,7 +24,8 @@ pub struct StoreDraft {
     connection: Connection,
     file: Draft,
     totals: Totals,
-    /// The statement of the last file, unless that was applied only in part.
+    /// The anchor statement of the last file, or `None` if no file was applied or the last file
+    /// failed.
     statement: Option<Vec<u8>>,
     cache_mebibytes: usize,
 }
@@ -32,7 +33,8 @@ pub struct StoreDraft {
 /// Why a file was not applied.
 #[derive(Debug)]
 pub enum NotReplayed {
-    /// The file is damaged, or the resulting rows do not match its inventory.
+    /// The file is damaged, or the resulting rows do not match the count and digest of keys in the
+    /// file's head.
     Mismatch,
     /// The disk is full or has failed.
     Io(io::Error),
@@ -52,8 +54,8 @@ impl StoreDraft {
         })
     }
 
-    /// Applies a file, without a check of its root. The first file must be a full one, and so must
-    /// the next after a mismatch.
+    /// Applies a file, without checking [`Replay::root`]. The first file must hold the whole store,
+    /// and so must the next file after a mismatch.
     pub fn replay(&mut self, replay: Replay) -> Result<(), NotReplayed> {
         let has_base = self.statement.take().is_some();
         if replay.is_full {

@@ -13,9 +13,10 @@ use super::open::connect;
 
 /// Returns all keys with the identities of their rows.
 ///
-/// The set proves absence only if the index matches `expected`, is sorted so that lookups find each
-/// key, and covers every row of the table, because a scan would miss the others. The count and
-/// digest alone do not stop an attacker who can write the file, since they are stored in it.
+/// The set proves absence, meaning that a key outside it certainly does not exist, only if the
+/// index matches `expected`, is sorted so that lookups find each key, and covers every row of the
+/// table, because a scan would miss a row that the index lacks. The count and digest alone do not
+/// stop an attacker who can write the file, since they are stored in it.
 pub(super) fn read(
     path: &Path,
     connection: &Connection,
@@ -111,7 +112,8 @@ fn read_table(
 ) -> (KeySet, (u64, bool)) {
     const BATCH_ROWS: usize = 1024;
     let (mut keys, mut rows) = (KeySet::with_capacity(expected), 0);
-    // In a large set, each insertion misses the processor's caches. Consecutive misses overlap.
+    // In a large set, each insertion misses the processor's caches. Inserting in batches is faster,
+    // because the processor can overlap consecutive misses.
     let mut batch = Vec::with_capacity(BATCH_ROWS);
     let mut take = |key, identity| {
         batch.push((key, Known::Row(identity)));
@@ -120,7 +122,8 @@ fn read_table(
         }
         rows += 1;
     };
-    // If the end of the table is damaged, a single reader reads up to the damage.
+    // If the end of the table is damaged, the highest rowid is unknown. The table then forms a
+    // single part, which one reader reads up to the damage.
     let highest = highest_row(connection).unwrap_or_default();
     let mut parts = parts(highest, readers);
     let last = parts.pop().unwrap_or(EVERY_ROW);

@@ -78,7 +78,8 @@ impl Manifest {
 
     /// Deletes the file, and returns its rows and their root if it was written with `key`.
     pub(super) fn take(self, key: &Secret<[u8; 32]>) -> Option<(KeySet, KeyedRoot)> {
-        // If the file stayed, every start could rely on it, and the rows might never be verified.
+        // A manifest that cannot be deleted is not used. Otherwise every start could rely on it,
+        // and the rows might never be verified.
         fs::remove_file(&self.path).ok()?;
         let (_, root) = self.header.split_last_chunk::<ROOT_BYTES>()?;
         let rooted = KeyedRoot::at(key, Root::from_bytes(root));
@@ -123,7 +124,7 @@ pub(super) fn length(rows: usize) -> u64 {
     (HEADER_BYTES as u64).saturating_add((rows as u64).saturating_mul(ROW_BYTES as u64))
 }
 
-/// Writes the manifest of a store with `keys`, none of which may be lost.
+/// Writes the manifest of a store with `keys`, none of which may be [`Known::Lost`].
 pub(super) fn write(
     folder: &Path,
     totals: &Totals,
@@ -185,7 +186,8 @@ fn cipher(key: &HmacSha256, salt: &[u8]) -> Cipher {
     Cipher::new(derived.expose())
 }
 
-/// No two pieces have the same number, and no two manifests the same key.
+/// Returns the piece's number as its nonce. That is safe because no two pieces have the same
+/// number, and no two manifests have the same key.
 fn nonce(piece: u64) -> [u8; NONCE_BYTES] {
     let mut nonce = [0; NONCE_BYTES];
     for (byte, number) in nonce.iter_mut().rev().zip(piece.to_le_bytes()) {

@@ -1,5 +1,6 @@
-//! Opens the store's file. Its identity, schema, totals and mark are checked before anything is
-//! written, so a rejected store stays unchanged.
+//! Opens the store's file. Its application id, its schema, its [`Totals`] and `store.mark` (the
+//! sequence of the last acknowledged commit) are checked before anything is written, so a rejected
+//! store stays unchanged.
 
 use std::io;
 use std::path::Path;
@@ -24,7 +25,8 @@ use super::{LOG_BYTES_RESERVE, MARK_FILE, STORE_FILE, WAL_FILE, store_path};
 
 /// `SRst`: marks the file as ours.
 const APPLICATION_ID: i64 = 0x5352_7374;
-/// The schema version exceeds the stored version by one: schema 1 predates the first release.
+/// SQLite's schema version is the [`StoreVersion`] plus one, because schema 1 predates the first
+/// release.
 const SCHEMA_OFFSET: i64 = 1;
 const SCHEMA_VERSION: i64 = StoreVersion::NEWEST.number() as i64 + SCHEMA_OFFSET;
 const PAGE_BYTES: u32 = 4096;
@@ -35,7 +37,7 @@ pub(super) const CACHE_KIBIBYTES: usize = 8 * 1024;
 const LOG_BYTES_KEPT: i64 = LOG_BYTES_RESERVE.cast_signed();
 const UNFINISHED_FILE: &str = "store.db.new";
 /// How long the writer waits for readers when it truncates the log. A backup reads for much longer,
-/// and would otherwise stall all commits.
+/// and would stall all commits if the writer waited for it.
 const READERS_WAIT_MAX: Duration = Duration::from_millis(100);
 
 const CREATE_KV: &str = "CREATE TABLE kv(key BLOB PRIMARY KEY NOT NULL, version INTEGER NOT NULL, value BLOB NOT NULL) STRICT";
@@ -89,7 +91,7 @@ pub(super) struct Opened {
     pub(super) reader: Connection,
     pub(super) mark: Mark,
     pub(super) totals: Totals,
-    /// Empty if there is a manifest.
+    /// Empty if there is a manifest, from which the keys are loaded later.
     pub(super) keys: KeySet,
     pub(super) manifest: Option<Manifest>,
     pub(super) statement: Option<Vec<u8>>,
@@ -176,7 +178,8 @@ pub(super) fn connect(path: &Path, access: OpenFlags) -> rusqlite::Result<Connec
         (DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true),
         (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true),
         (DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false),
-        // Plans must not depend on bound values: SQLite would parse and plan each statement again whenever a key is bound.
+        // Plans must not depend on bound values. Otherwise SQLite would parse and plan each
+        // statement again whenever a key is bound.
         (DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true),
     ] {
         connection.set_db_config(option, value)?;
@@ -196,7 +199,8 @@ pub(super) fn connect(path: &Path, access: OpenFlags) -> rusqlite::Result<Connec
         -memory::scale(CACHE_KIBIBYTES).cast_signed(),
     )?;
     connection.pragma_update(None, "journal_size_limit", LOG_BYTES_KEPT)?;
-    // Checkpoints that SQLite starts by itself hide their failures.
+    // The writer runs checkpoints itself, because SQLite does not report the failure of an
+    // automatic checkpoint.
     connection.pragma_update(None, "wal_autocheckpoint", 0)?;
     Ok(connection)
 }
@@ -285,7 +289,8 @@ fn lay_out(path: &Path) -> rusqlite::Result<Connection> {
 
 fn finish(connection: Connection) -> rusqlite::Result<()> {
     connection.pragma_update(None, "journal_mode", "WAL")?;
-    // The last write of a new file, so no log is left behind under the unfinished name.
+    // This is the last write to the new file. Let closing checkpoint and delete the log, so that no
+    // log is left behind under the temporary name.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
     connection.close().map_err(|(_, error)| error)
 }

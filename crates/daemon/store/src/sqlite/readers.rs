@@ -1,5 +1,6 @@
 //! Reads on the caller's thread, through a small pool of connections. A row is accepted only if its
-//! key matches the index entry, and its identity is that of the last write.
+//! key matches the index entry, and its [`Identity`] is the one that the last write recorded in
+//! memory.
 
 use std::path::PathBuf;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -75,8 +76,9 @@ impl Readers {
         }
     }
 
-    /// INVARIANT: the index was proved complete when the store was opened, or by the later survey.
-    /// After that, a scan detects changed entries, but not an index page that loses entries.
+    /// INVARIANT: the index was proved complete, either when the store was opened or by the
+    /// background scan in `survey.rs`. If the index is damaged after that, a scan detects changed
+    /// entries, but not an index page that loses entries.
     pub(super) fn scan(
         &self,
         shared: &Shared,
@@ -97,7 +99,8 @@ impl Readers {
             let _settled = shared.settling.lock();
             entries = look()?;
             for (key, entry) in &mut entries {
-                // An unknown key shows a damaged index, whose order cannot be trusted.
+                // A key that is not in the key set means that the index is damaged. Its order
+                // cannot be trusted then, so the whole scan fails.
                 shared
                     .keys()
                     .get(KeyHash::of(key))
@@ -190,7 +193,9 @@ fn identity_of(key: &[u8], entry: &Entry) -> Identity {
     Identity::of(key, entry.version, &entry.value)
 }
 
-/// A malformed row directly after the prefix is included, because its key may be the damaged part.
+/// Returns the rows whose keys start with `prefix`. If the first row beyond the prefix is
+/// malformed, it is included too: its key may be the damaged part, so the row may really belong to
+/// the prefix.
 fn scan_rows(
     connection: &Connection,
     prefix: &[u8],

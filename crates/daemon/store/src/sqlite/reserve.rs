@@ -15,8 +15,9 @@ use rustix::io::Errno;
 
 use super::{WAL_FILE, free_bytes};
 
-/// The reserve of a server's store. SQLite's index of the log grows after 4,062 pages, and cannot
-/// do so on a full disk, so the reserve holds fewer.
+/// The size of the reserve in a server's store. SQLite must enlarge its index of the log when the
+/// log exceeds 4,062 pages, and cannot do so on a full disk. The reserve therefore holds fewer
+/// pages than that.
 pub const LOG_BYTES_RESERVE: u64 = 15 * 1024 * 1024;
 /// The reserve takes at most a quarter of a small disk.
 const DISK_SHARE: u64 = 4;
@@ -64,8 +65,8 @@ impl Reserve {
         let disk_bytes = disk.f_blocks.saturating_mul(disk.f_frsize);
         self.bytes = self.bytes.min(disk_bytes / DISK_SHARE);
         let allocated = log.metadata()?.blocks().saturating_mul(BLOCK_BYTES);
-        // A failed allocation can keep the blocks that it obtained, and take them from the audit
-        // log.
+        // Check the free space first. A failed `fallocate` can keep the blocks that it obtained,
+        // and the audit log would then lack them.
         if free_bytes(&disk) < self.bytes.saturating_sub(allocated) {
             return Err(Errno::NOSPC.into());
         }

@@ -1,5 +1,6 @@
-//! The survey: a background scan of a store whose key set came from a manifest. It detects any
-//! change made while the store was closed, as opening it without a manifest would.
+//! The survey: a background scan of a store whose key set came from a manifest, the list of rows
+//! that was written when the store was last closed. It detects any change made while the store was
+//! closed, as opening it without a manifest would.
 
 use std::io;
 use std::path::Path;
@@ -16,7 +17,8 @@ use super::keys::KeyHash;
 use super::listing::{EVERY_ROW, Order, for_each_key, for_each_row};
 use super::open::connect;
 
-/// Gives requests priority, but still lets the survey finish on a busy machine.
+/// The nice value of the survey's threads. It gives requests priority, but still lets the survey
+/// finish on a busy machine.
 const NICENESS: i32 = 5;
 /// The number of SQLite operations between checks for cancellation: a few milliseconds.
 const OPERATIONS: i32 = 100_000;
@@ -65,7 +67,8 @@ impl Survey {
     /// Reads the whole snapshot and compares it with the expected root.
     pub(super) fn finish(self, ends: &AtomicBool) -> Finding {
         let (table, index, expected) = (self.table, self.index, &self.expected);
-        // The reads use separate threads, so that this one keeps its priority to act on the result.
+        // Each read lowers the priority of its thread. The reads therefore use separate threads,
+        // and this thread keeps its priority to act on the result.
         let read = std::thread::scope(|scope| {
             let index = Builder::new().spawn_scoped(scope, || read_index(index, expected))?;
             let table = Builder::new().spawn_scoped(scope, || read_table(table, expected))?;

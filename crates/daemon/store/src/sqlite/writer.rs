@@ -76,7 +76,8 @@ pub(super) struct Writer {
     pub(super) held: Option<Request>,
     /// How many commits the last transaction held.
     pub(super) answered: usize,
-    /// The thread that verifies the store against its manifest.
+    /// The thread of the [`Survey`], which verifies the rows after a start that relied on the list
+    /// in `store.manifest`.
     pub(super) survey: Option<JoinHandle<()>>,
     /// The length of the log, in pages, at which the survey is cancelled.
     pub(super) surveyed_pages_max: i64,
@@ -120,7 +121,8 @@ struct Transaction<'a> {
     absence_proved: bool,
     totals: Totals,
     changed: BTreeMap<KeyHash, Changed>,
-    /// The keys for the change log, up to one more than that can hold.
+    /// The written keys, for the change log. At most one more key is kept than the change log can
+    /// hold, which is enough to make it overflow.
     logged: Vec<Vec<u8>>,
 }
 
@@ -259,7 +261,7 @@ impl Writer {
         if !shared.is_surveyed.load(Ordering::Relaxed) {
             // The rows were loaded from a manifest. A new statement invalidates that manifest, so
             // that a copy of it cannot be used again. A store that currently rejects changes
-            // continues without a new statement.
+            // continues without a new statement, so the error is ignored.
             let _restated = self.renew_statement();
         }
         Ok(self.committed())
@@ -381,7 +383,8 @@ impl Writer {
 
     fn advance_mark(&self) {
         match self.mark.advance(self.totals.sequence) {
-            // A stale mark detects fewer losses, but never reports a false one.
+            // A full disk is tolerated: a stale `store.mark` detects fewer lost commits, but never
+            // reports a loss that did not happen.
             Err(error) if error.kind() == std::io::ErrorKind::StorageFull => {}
             Err(_) => (self.options.fatal)("cannot write store.mark"),
             Ok(()) => {}
@@ -417,7 +420,8 @@ impl Writer {
             if self.has_room_for(0) {
                 self.checkpoint("PASSIVE");
             } else {
-                // On a full disk there are few later writes that would shrink the log file.
+                // The disk is full, so empty the log now. SQLite shrinks the log file only at a
+                // later write, and a full disk allows few of those.
                 self.empty_log();
             }
         } else if !self.shared.is_surveyed.load(Ordering::Relaxed) {
@@ -438,7 +442,9 @@ impl Writer {
         thread.spawn(move || shared.run_survey(survey)).ok()
     }
 
-    /// Moves the log into the file and truncates it, unless the reserve might not come back.
+    /// Moves the log into the database file, and truncates the log. Truncating also frees the
+    /// reserve, which is allocated to the log. So if the disk is too full to allocate the reserve
+    /// again, and the log is no larger than the reserve, the log is only restarted.
     fn empty_log(&mut self) {
         if self.reserve.covers_log() && !self.has_room_for(0) {
             self.checkpoint("RESTART");

@@ -1,5 +1,5 @@
-//! What an engine promises of its anchor: one statement a transaction, nothing done without one, and no row taken for
-//! the present one that is not.
+//! An engine's promises about its anchor: each transaction obtains one statement, nothing changes without a statement,
+//! and an outdated or altered row is never returned as the current row.
 
 use std::fs;
 use std::io;
@@ -16,10 +16,10 @@ use strongroom_store::{
 use crate::scratch::{commit, delete, must, open, put, scratch, try_open};
 
 pub(crate) const KEY: [u8; 32] = [3; 32];
-/// The first statement of every test.
+/// The sequence of the first statement in every test.
 const FIRST: u64 = 10;
 
-/// Notes what it is asked for.
+/// An anchor that records the calls it receives.
 #[derive(Default)]
 pub(crate) struct Noting(Mutex<Notes>);
 
@@ -71,7 +71,8 @@ pub(crate) fn attach_anchor(engine: &dyn Engine) -> Arc<Noting> {
     try_to_fasten(engine, statement(FIRST)).unwrap()
 }
 
-/// As it is, where a store that is damaged takes no other statement.
+/// Attaches the store to an anchor with the statement that the store already has. A damaged store cannot save any other
+/// statement.
 pub(crate) fn fasten_as_stated(engine: &dyn Engine) -> Result<Arc<Noting>, StoreError> {
     let measured = engine.measure(&Secret::new(KEY)).unwrap();
     let (sequence, bytes) = (FIRST, measured.statement.unwrap());
@@ -93,7 +94,7 @@ fn root_of(rows: &[Write]) -> Root {
     root(&engine)
 }
 
-/// Both engines, empty.
+/// Runs `check` on an empty memory engine and on an empty SQLite engine.
 fn each(check: impl Fn(&dyn Engine)) {
     check(&Memory::new());
     check(&open(scratch().path()));
@@ -211,7 +212,7 @@ fn a_statement_that_cannot_be_published_ends_the_process() {
     };
     check(&Memory::new());
     check(&try_open(folder.path(), options).unwrap());
-    // What was not answered may have happened: the store is one statement ahead.
+    // A commit that was not acknowledged may still have happened: the store is one statement ahead of the anchor.
     assert_eq!(
         stated(&open(folder.path())),
         Some("statement 11".to_owned())
@@ -255,7 +256,8 @@ fn a_store_knows_its_root_and_statement_when_it_opens_again() {
     assert_eq!(stated(&store), Some("statement 12".to_owned()));
 }
 
-/// A value as long as a sealed one, told from others by its head.
+/// Returns a value as long as a sealed value. `head` fills it, so the first bytes, which a row's identity covers,
+/// distinguish it from other values.
 pub(crate) fn value(head: u8) -> Vec<u8> {
     vec![head; 60]
 }
@@ -318,7 +320,7 @@ fn a_row_that_is_put_back_under_a_running_store_is_damaged() {
     }
 }
 
-/// Every way to have another set of rows in the file shows in its root.
+/// Any change to the rows in the file changes the store's root.
 #[test]
 fn a_store_that_was_changed_while_closed_has_another_root() {
     let changes = [
@@ -340,7 +342,8 @@ fn a_store_that_was_changed_while_closed_has_another_root() {
     }
 }
 
-/// A row that the index leaves out would be missing from scans, whatever count and digest of keys are made to say.
+/// A row that the index lacks would be missing from scans. The store must notice that, even if the stored count and
+/// digest of keys are forged to match the index.
 #[test]
 fn a_row_that_the_index_leaves_out_is_not_absent() {
     let folder = scratch();
@@ -379,8 +382,8 @@ fn a_row_that_the_index_leaves_out_is_not_absent() {
     assert_eq!(store.get(b"key 1").unwrap().unwrap().value, value(1));
 }
 
-/// What no key process made must not fill memory, nor be too long to be shown to one and so keep an operator from
-/// accepting the store.
+/// Only a forged statement can be this long. It must not fill memory. Nor may it be passed to the key process, which
+/// would refuse it for its length and so keep an operator from accepting the store.
 #[test]
 fn a_statement_that_is_too_long_is_none() {
     for (bytes, expected) in [
@@ -396,8 +399,8 @@ fn a_statement_that_is_too_long_is_none() {
     }
 }
 
-/// The file is of one table and one index, each of one page: the index's leaf with `text` in it, as
-/// https://www.sqlite.org/fileformat2.html, §1.6, has it, changed by `change`.
+/// Applies `change` to the leaf page of the index that contains `text`. The table and the index must each fit in one
+/// page. For the page's layout, see https://www.sqlite.org/fileformat2.html, §1.6.
 pub(crate) fn change_index(folder: &Path, text: &[u8], change: impl Fn(&mut [u8])) {
     let path = folder.join("store.db");
     let mut bytes = fs::read(&path).unwrap();
@@ -408,7 +411,8 @@ pub(crate) fn change_index(folder: &Path, text: &[u8], change: impl Fn(&mut [u8]
     fs::write(&path, bytes).unwrap();
 }
 
-/// All keys, each once, but where no search finds one of them: a scan of its prefix would leave it out.
+/// The index has every key exactly once, but out of order, so a search misses one key. A scan of that key's prefix
+/// would silently omit it.
 #[test]
 fn an_index_out_of_order_proves_no_absence() {
     let folder = scratch();
@@ -429,7 +433,8 @@ fn an_index_out_of_order_proves_no_absence() {
     assert_eq!(store.scan(b"q", None, 9), Err(StoreError::Damaged));
 }
 
-/// A table that cannot be read to its end says less, not more, of what the index leaves out.
+/// If the table cannot be read to its end, it cannot show which rows the index lacks. The store must then not conclude
+/// that the index is complete.
 #[test]
 fn a_table_that_ends_in_damage_proves_no_absence() {
     let folder = scratch();
@@ -450,7 +455,7 @@ fn a_table_that_ends_in_damage_proves_no_absence() {
     change_index(folder.path(), b"key 2", |page| page[4] = 1);
     let path = folder.path().join("store.db");
     let mut bytes = fs::read(&path).unwrap();
-    // A third cell, of which the pointer leads nowhere.
+    // Add a third cell to the table's page, with a pointer that leads outside the page.
     let at = usize::try_from(root - 1).unwrap() * 4096;
     let page = &mut bytes[at..at + 4096];
     assert_eq!((page[0], page[4]), (13, 2));

@@ -1,4 +1,5 @@
-//! A store that is copied while it is in use, made again of its rows, and the folder that takes it.
+//! Tests of copying a store while it is in use, of rebuilding a store from its rows, and of the
+//! draft folder that receives the copy.
 
 use std::fs;
 use std::io;
@@ -32,7 +33,8 @@ impl From<io::Error> for Uncopied {
     }
 }
 
-/// Makes a data folder at `to` with the store of `from` as it is now, and `meanwhile` happens after that.
+/// Takes a snapshot of the store in `from`, runs `meanwhile`, and then makes a data folder at `to`
+/// from the snapshot.
 fn copy(from: &Path, to: &Path, meanwhile: impl FnOnce()) -> Result<Inventory, Uncopied> {
     let snapshot = Snapshot::take(from).unwrap();
     meanwhile();
@@ -72,7 +74,8 @@ fn a_store_in_use_is_copied_as_it_was_at_one_moment() {
     assert!(open(&to).get(b"new").unwrap().is_some());
 }
 
-/// Its log is not in its file yet, and nobody has it open.
+/// After a crash, the last commits are only in the write-ahead log, and no process has the store
+/// open.
 #[test]
 fn a_store_that_was_left_by_a_crash_is_copied_whole() {
     let (parent, folder) = (scratch(), scratch());
@@ -94,7 +97,7 @@ fn whoever_writes_does_not_wait_for_a_copy() {
     let store = open(folder.path());
     must(&store, [put(b"k", Expect::Absent, &value(1))]);
     let snapshot = Snapshot::take(folder.path()).unwrap();
-    // Enough to have the log moved into the file several times.
+    // These commits are enough to trigger several checkpoints.
     for version in 1..3000 {
         must(&store, [put(b"k", Expect::At(version), &value(2))]);
     }
@@ -104,7 +107,8 @@ fn whoever_writes_does_not_wait_for_a_copy() {
         Ok::<_, StoreError>(())
     });
     assert!(read.is_ok() && seen.into_inner());
-    // Nor does a store that is closed beside it lose what it could not move into its file.
+    // The snapshot blocks the checkpoint of a store that closes. The commits that therefore stay in
+    // the log must not be lost.
     drop(store);
     let store = open(folder.path());
     assert_eq!(store.get(b"k").unwrap().unwrap().version, 3000);
@@ -146,7 +150,7 @@ fn a_folder_is_filled_whole_or_left_as_it_was() {
     };
     let draft = FolderDraft::begin(&path).unwrap();
     fs::write(draft.content().join("file"), "x").unwrap();
-    // Nobody takes it for a data folder, nor has it meanwhile.
+    // An unfinished draft cannot be opened as a data folder, and no second draft can begin in it.
     assert!(matches!(
         Folder::open(&path, Kind::Server),
         Err(FolderError::NoFormat)
@@ -155,7 +159,8 @@ fn a_folder_is_filled_whole_or_left_as_it_was() {
     drop(draft);
     assert!(!path.exists());
 
-    // One that was there stays, and what a killed process left in it is in nobody's way.
+    // A folder that existed before the draft is kept, and the remains of a killed process's draft
+    // do not block a new draft.
     fs::create_dir_all(path.join("content.new/audit")).unwrap();
     drop(FolderDraft::begin(&path).unwrap());
     assert_eq!(names().len(), 0);

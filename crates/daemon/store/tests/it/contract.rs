@@ -239,7 +239,8 @@ fn limits(engine: &dyn Engine) {
     assert_eq!(engine.scan(b"", None, 10).unwrap().entries.len(), 1);
 }
 
-/// Every increment takes effect once, whatever the others do, and is seen by its own thread.
+/// Each of the concurrent increments takes effect exactly once, and its own thread sees it
+/// afterwards.
 fn counters(engine: &dyn Engine) {
     const THREADS: u64 = 4;
     const INCREMENTS: u64 = 50;

@@ -26,7 +26,7 @@ fn value(number: u64) -> Vec<u8> {
     vec![number.to_le_bytes()[0]; 100 + usize::try_from(number % 7).unwrap() * 900]
 }
 
-/// Not a test of its own: what the child processes of the others run.
+/// Not a test: the other tests run it in a child process, where it commits until the process ends.
 #[test]
 fn child_commits() {
     let Some(folder) = std::env::var_os(FOLDER) else {
@@ -42,8 +42,8 @@ fn child_commits() {
     }
 }
 
-/// Not a test of its own: commits until a write fails, which ends the writer and leaves the process to tell what
-/// was answered.
+/// Not a test: another test runs it in a child process, where it commits until a write fails. The failure ends only the
+/// writer thread, so the process can still print which commits were acknowledged.
 #[test]
 fn child_commits_until_the_writer_ends() {
     let Some(folder) = std::env::var_os(FOLDER) else {
@@ -112,7 +112,7 @@ fn every_acknowledged_commit_survives_a_kill() {
     check_acknowledged(folder.path(), last.unwrap());
 }
 
-/// Runs `test` in a child whose files may not grow beyond a limit: a write of SQLite then fails with something else
+/// Runs `test` in a child whose files may not grow beyond a limit: a write of SQLite then fails with an error other
 /// than a full disk.
 fn limited_child(test: &str, folder: &Path) -> Command {
     let program = std::env::current_exe().unwrap();
@@ -144,7 +144,8 @@ fn a_failed_write_ends_the_process() {
     check_acknowledged(folder.path(), last.unwrap());
 }
 
-/// The commit whose write fails is the last one, so one that was answered before it was written is not there.
+/// If a commit were acknowledged before it was written, the commit whose write fails would be acknowledged too, and the
+/// test would find it missing.
 #[test]
 fn no_commit_is_answered_before_it_is_written() {
     let folder = scratch();

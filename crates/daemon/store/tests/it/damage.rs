@@ -1,5 +1,5 @@
-//! Every page of the file, and the log, damaged byte by byte: a record is right or an error, never
-//! absent and never something else, and records on other pages go on.
+//! Damages every page of the file, and the log, byte by byte. A read must return the right record
+//! or an error, never "absent" or other data. Records on undamaged pages must stay readable.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
@@ -19,7 +19,8 @@ use crate::sealed::keys;
 const RECORDS: usize = 60;
 const PAGE_BYTES: usize = 4096;
 const HEADER_BYTES: usize = 40;
-/// Changes are tried after a flip in the header proper of a page.
+/// A commit is also tried if the flipped byte is among this many first bytes of a page, which are
+/// its b-tree header.
 const CHANGED_BYTES: usize = 12;
 const STRIDE: usize = 199;
 const LOG_STRIDE: usize = 769;
@@ -36,7 +37,7 @@ const INDEX_LEAF_PAGE: u8 = 10;
 const STORE_FILE: &str = "store.db";
 const LOG_FILE: &str = "store.db-wal";
 
-/// What flipped bytes did.
+/// Counts the outcomes of flipping bytes.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Tally {
     flips: usize,
@@ -116,7 +117,8 @@ fn pages_of_records(folder: &Path, file: &[u8]) -> Vec<BTreeSet<usize>> {
                 in_inner_page |= bytes[0] == INNER_INDEX_PAGE;
             }
         }
-        // SQLite looks for such a key in the leaf before it, too.
+        // For a key in an inner page of the index, SQLite also reads the leaf before the key, so
+        // every leaf of the index counts.
         if in_inner_page {
             let is_leaf = |page: &usize| file[page * PAGE_BYTES] == INDEX_LEAF_PAGE;
             pages.extend((0..file.len() / PAGE_BYTES).filter(is_leaf));
@@ -191,7 +193,8 @@ fn check_flip(folder: &Path, file: &[u8], pages: &[BTreeSet<usize>], offset: usi
     tally
 }
 
-/// A change of the damaged store is refused or right, and harms nothing else.
+/// Checks that a commit to the damaged store either is refused or works, and changes no other
+/// record. Returns 1 if it worked.
 fn check_commit(store: &SealedStore, offset: usize) -> usize {
     let fresh = name(RECORDS);
     let before: Vec<_> = (0..RECORDS).map(|n| store.get(&name(n))).collect();
@@ -271,7 +274,7 @@ fn restore(folder: &Path, files: &HashMap<&str, Vec<u8>>) {
     }
 }
 
-/// Whether the store opens; then every record must be right.
+/// Returns whether the store opens. If it does, checks that every record is right.
 fn opens_right(folder: &Path) -> bool {
     match try_open(folder, SqliteOptions::default()) {
         Ok(engine) => {

@@ -18,7 +18,7 @@ const VALUE_BYTES: usize = 50_000;
 struct Disk(tempfile::TempDir);
 
 impl Disk {
-    /// `None` where the test may not mount one.
+    /// Mounts a disk, or returns `None` if the test lacks the permission.
     fn mount(size: &str) -> Option<Self> {
         let disk = Self(tempfile::tempdir().unwrap());
         let mounted = Command::new("mount")
@@ -39,7 +39,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // Nothing is mounted when mounting failed.
+        // The error is ignored, because nothing is mounted if mounting failed.
         let _ = Command::new("umount").arg(self.0.path()).output();
     }
 }
@@ -175,7 +175,8 @@ fn no_other_program_can_take_the_reserve_and_it_returns_with_free_space() {
         take_all_space(&filler);
         let ordinary = put(b"refused", Expect::Absent, b"");
         assert_eq!(commit(&store, [ordinary]), Err(StoreError::Full));
-        // The second round fits only if the first has left the log.
+        // These commits use more than half of the reserve. The next round fits only if a checkpoint
+        // has moved them out of the log.
         for _ in 0..120 {
             take_all_space(&filler);
             put_with_reserve(&store, end).unwrap();

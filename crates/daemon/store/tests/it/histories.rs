@@ -52,7 +52,8 @@ fn steps() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Half of the expectations are made to hold, or few commits of several writes would succeed.
+/// Corrects the preconditions of about half of the commits, so that they hold in `model`. With only
+/// random preconditions, few commits with several writes would succeed.
 fn aim(model: &Model, commit: &mut Commit) {
     let actual = |key: &[u8]| {
         model

@@ -1,4 +1,6 @@
-//! What a store that was closed in order tells the next start of its rows, and what becomes of whoever changes either.
+//! Tests of the manifest, the list of rows that a cleanly closed store leaves for its next start.
+//! They also change the manifest or the rows while the store is closed, which the survey (a
+//! background scan of all rows) must detect.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +17,7 @@ use tempfile::TempDir;
 use crate::anchor::{KEY, attach_anchor, change_index, fasten_as_stated, file, root, value};
 use crate::scratch::{commit, must, put, scratch, try_open};
 
-/// An alarm that rings rings before.
+/// The deadline for an alarm that the test expects.
 const LONG: Duration = Duration::from_secs(60);
 const KEYS: [&[u8]; 4] = [b"p 1", b"p 2", b"q 1", b"q 2"];
 
@@ -62,7 +64,8 @@ fn the_rows_are_known_before_they_are_read() {
     let store = open(folder.path());
     let measured = store.measure(&Secret::new(KEY)).unwrap();
     assert_eq!((measured.root, measured.rows), (before, 4));
-    // It serves one start: whoever ends this one early has the next one read everything.
+    // The manifest is deleted when it is used, so if this run crashes, the next start reads all
+    // rows.
     assert!(!manifest(folder.path()).exists());
     let one = store.get(b"p 1");
     let expected = Entry {
@@ -82,7 +85,8 @@ fn the_rows_are_known_before_they_are_read() {
     assert_eq!(root(&open(folder.path())), moved);
 }
 
-/// The engine may be used by who has no key for the manifest.
+/// A caller that never calls `measure` supplies no key for the manifest. The engine must still
+/// work.
 #[test]
 fn who_measures_nothing_reads_the_rows() {
     let (folder, _) = closed();
@@ -100,7 +104,7 @@ fn who_measures_nothing_reads_the_rows() {
     );
 }
 
-/// Whatever is wrong with it costs the time to read the rows, and nothing else.
+/// A damaged manifest only costs the time to read the rows.
 #[test]
 fn a_manifest_that_is_not_genuine_is_not_believed() {
     let (folder, before) = closed();
@@ -127,7 +131,7 @@ fn a_manifest_that_is_not_genuine_is_not_believed() {
     assert_ne!(store.measure(&Secret::new([4; 32])).unwrap().root, before);
 }
 
-/// Whoever copies one cannot have the store believed again without its being read.
+/// A copy of a used manifest must not let a later start skip reading the rows.
 #[test]
 fn a_manifest_serves_one_start() {
     let (folder, _) = closed();
@@ -137,12 +141,12 @@ fn a_manifest_serves_one_start() {
     drop(store);
     fs::write(manifest(folder.path()), copied).unwrap();
     let store = open(folder.path());
-    // It is of no statement that the store has, and nobody wants it.
+    // The manifest belongs to an earlier statement of the store, so opening the store removes it.
     assert!(!manifest(folder.path()).exists());
     assert_eq!(store.health(), Health::SOUND);
 }
 
-/// An older one tells of rows that are there no more.
+/// An older manifest describes rows that have changed since.
 #[test]
 fn a_manifest_of_another_time_is_not_believed() {
     let (folder, _) = closed();
@@ -168,20 +172,22 @@ fn check_alarm(folder: &Path, before: Root, change: &str) {
         .build();
     let rung = async { tokio::time::timeout(LONG, alarm.notified()).await };
     runtime.unwrap().block_on(rung).expect(change);
-    // What it holds now would get a genuine statement with the next change.
+    // Changes are refused, because the next change would obtain a genuine statement for the altered
+    // rows.
     let refused = commit(&store, one_more());
     assert!(
         matches!(refused, Err(StoreError::Unanchored | StoreError::Damaged)),
         "{change}"
     );
-    // Nor is anything told of it before it was compared.
+    // Reads fail too, until the store has been compared with its anchor and attached again.
     let shows = root(&store) != before;
     assert_eq!(store.get(b"q 2"), Err(StoreError::Damaged), "{change}");
     fasten_as_stated(&store).unwrap();
     assert!(shows || !store.health().absence_proved, "{change}");
 }
 
-/// Each is refused at an opening that reads everything, and is found soon after one that does not.
+/// A start that reads all rows detects each of these changes at once. A start that relies on the
+/// manifest must detect them soon afterwards.
 #[test]
 fn a_store_that_was_changed_while_closed_raises_the_alarm() {
     for change in [
@@ -205,7 +211,8 @@ fn a_store_that_was_changed_while_closed_raises_the_alarm() {
     }
 }
 
-/// Changes must not wait for a survey, nor may the log grow as long as one takes.
+/// Changes must not wait for a survey, and the log must not grow without limit while a survey
+/// blocks checkpoints.
 #[test]
 fn a_survey_that_is_in_the_way_begins_anew() {
     const ROWS: usize = 20_000;

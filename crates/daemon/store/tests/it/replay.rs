@@ -14,7 +14,8 @@ use strongroom_store::{
 use crate::anchor::{attach_anchor, root, value};
 use crate::scratch::{delete, must, open, put, scratch};
 
-/// Returns the rows of `keys`, or else all, of the store in `folder`.
+/// Returns a file with the rows of `keys` from the store in `folder`, or with all its rows if
+/// `keys` is `None`.
 fn rows(folder: &Path, keys: Option<BTreeSet<Vec<u8>>>, root: Root) -> Replay {
     let (snapshot, mut file) = (Snapshot::take(folder).unwrap(), Vec::new());
     let head = Head {

@@ -1,4 +1,5 @@
-//! Replicas of one shared store: one history, whatever the connection or the store does.
+//! Replicas of one shared store keep one sequence of commits, whatever their connections or the
+//! shared store do.
 
 pub(crate) mod cluster;
 
@@ -37,7 +38,7 @@ async fn a_former_leader_cannot_commit() {
     let (_, [a, b]) = cluster().await;
     assert_eq!(b.set("k", Some(b"b")).await, Err(StoreError::NotLeader));
     b.lead().await;
-    // It has not run since, so it still believes that it leads.
+    // The task of `a` has not run since `b` took over, so `a` still believes that it leads.
     assert!(a.replica.progress().is_leading);
     assert_eq!(a.set("k", Some(b"a")).await, Err(StoreError::NotLeader));
     b.set("other", Some(b"b")).await.unwrap();
@@ -65,7 +66,8 @@ async fn a_commit_without_a_known_outcome_ends_the_term() {
         *a.connection.mishaps.lock().unwrap() = vec![Mishap::Delayed; 1000];
         let sent = tokio::time::Instant::now();
         assert_eq!(a.set("k", Some(b"v")).await, Err(StoreError::Uncertain));
-        // Eight seconds, scaled to the lease. The clock is paused.
+        // The leader resends for eight seconds, doubled because the lease is twice the default. The
+        // time is exact because the clock is paused.
         assert_eq!(sent.elapsed().as_secs(), 16);
         a.connection.mishaps.lock().unwrap().clear();
         assert_eq!(a.set("next", Some(b"v")).await, Err(StoreError::NotLeader));

@@ -8,7 +8,8 @@ use strongroom_store::{
 };
 use tempfile::TempDir;
 
-/// A folder that vanishes; in memory where the machine offers it, since tests flush a lot.
+/// Returns a temporary folder. It is in memory if the machine has `/dev/shm`, because the tests
+/// flush often.
 pub(crate) fn scratch() -> TempDir {
     tempfile::tempdir_in("/dev/shm").unwrap_or_else(|_| tempfile::tempdir().unwrap())
 }
@@ -49,7 +50,7 @@ pub(crate) fn commit(
     engine.commit(commit).wait()
 }
 
-/// Commits what must succeed, and gives its sequence.
+/// Commits `writes`, panics unless that succeeds, and returns the commit's sequence.
 pub(crate) fn must(engine: &dyn Engine, writes: impl Into<Vec<Write>>) -> u64 {
     match commit(engine, writes).unwrap() {
         Outcome::Committed { sequence } => sequence,

@@ -1,4 +1,4 @@
-//! Records under names.
+//! Tests of `SealedStore`, which keeps encrypted records under hidden names.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use strongroom_store::{
     RECORD_BYTES_MAX, Record, SealedStore, StoreError, StoreKeys, Table, Transaction, Write,
 };
 
-/// Counts instead of being random.
+/// A fake source of randomness, which fills each buffer with 0, 1, 2 and so on.
 pub(crate) struct Counting;
 
 impl Random for Counting {
@@ -87,7 +87,7 @@ fn clearing_leaves_the_tables_that_are_kept() {
         committed(&store, Transaction::new().put(name, Expect::Absent, vec![]));
     }
     let cleared = pin!(store.clear(&[Table::Clock]));
-    // A store in memory makes nobody wait.
+    // The memory engine never waits, so one poll completes the future.
     let cleared = cleared.poll(&mut Context::from_waker(Waker::noop()));
     assert_eq!(cleared, Poll::Ready(Ok(())));
     assert_eq!(names.map(all), [0, 300, 0]);
@@ -304,7 +304,8 @@ fn values_open_in_the_same_store_for_the_same_purpose_only() {
         assert_eq!(sealing.open_value(b"p", &altered), None, "{index}");
         assert_eq!(sealing.open_value(b"p", &sealed[..index]), None, "{index}");
     }
-    // A record is no value, though both are sealed with the same key.
+    // A record must not decrypt with `open_value`, although both derive their keys from the same
+    // seal key.
     let name = name(&["a"]);
     committed(
         &sealing,

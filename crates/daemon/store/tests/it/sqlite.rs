@@ -164,7 +164,8 @@ fn files_of_others_and_of_other_versions_are_refused() {
     check(18, &[1, 1], "unexpected schema");
 }
 
-/// Finds the index entry of `key`: the key, then the number of its row in one byte.
+/// Returns the offset of the rowid in the index entry of `key`. The entry is the key, followed by
+/// the rowid in one byte.
 fn row_number_offset(file: &[u8], key: &[u8]) -> usize {
     let leaf = file
         .chunks(4096)
@@ -223,7 +224,7 @@ fn an_index_entry_that_leads_astray_harms_only_its_key() {
     }
 }
 
-/// A key that the index holds no more is not absent.
+/// A key that damage has removed from the index must be reported as damaged, not as absent.
 #[test]
 fn an_index_entry_that_changed_is_not_absence() {
     let folder = scratch();
@@ -251,7 +252,8 @@ fn an_index_entry_that_changed_is_not_absence() {
     assert_eq!(result, Err(StoreError::Damaged));
 }
 
-/// Rows that another program removes from the file are missed, also those that were put since the store was opened.
+/// Rows that another program removes from the file are reported as damaged, including rows that
+/// were put since the store was opened.
 #[test]
 fn a_row_that_goes_while_the_store_is_open_is_not_absence() {
     let folder = scratch();

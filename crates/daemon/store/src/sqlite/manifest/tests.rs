@@ -1,4 +1,4 @@
-//! What nobody vouches for, and what was left by others.
+//! Tests of a manifest that nothing authenticates, and of the stored format.
 
 use strongroom_base::Secret;
 use strongroom_base::hex::decode_lower;
@@ -8,7 +8,8 @@ use crate::anchor::{Identity, KeyedRoot, Root};
 use crate::sqlite::keys::{KeyHash, KeySet};
 use crate::sqlite::open::Totals;
 
-/// Without rows there is no piece, and so no tag: anybody could have written it.
+/// A manifest without rows has no encrypted piece, and so no authentication tag. Anybody could have
+/// written it.
 #[test]
 fn a_manifest_without_rows_tells_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -19,7 +20,8 @@ fn a_manifest_without_rows_tells_nothing() {
     assert!(found.take(&key).is_none());
 }
 
-/// A later version must open what this one left, or read everything without noticing why.
+/// A later release must be able to read this release's manifests. If it could not, it would
+/// silently read all rows at its start.
 #[test]
 fn golden_bytes() {
     const GOLDEN: &str = "5352726f7773000150cb05c558a75d3458313d769f0b9c5fe998cce162605f175e9a60d32a96f7af1ed6513d3942db44c5ade7ca604ff48c\

@@ -1,11 +1,12 @@
-//! How connections are set up, of which nothing less than a power failure would tell.
+//! Tests of the connection settings, whose effect would otherwise show only after a power failure.
 
 use rusqlite::OpenFlags;
 
 use super::{connect, open};
 use crate::sqlite::store_path;
 
-/// https://www.sqlite.org/pragma.html#pragma_synchronous: FULL, without which a commit in the log is not flushed.
+/// `synchronous = FULL`, without which a commit in the write-ahead log is not flushed
+/// (https://www.sqlite.org/pragma.html#pragma_synchronous).
 const FULL: i64 = 2;
 
 #[test]

@@ -1,4 +1,4 @@
-//! A store that is closed early.
+//! Tests that closing a store cancels its survey.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

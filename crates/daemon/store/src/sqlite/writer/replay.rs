@@ -66,7 +66,7 @@ impl Transaction<'_> {
             .and_then(|()| write_statement(self.connection, &inventory.statement))
             .map_err(|error| failure::of_transaction(&error))?;
         let statement = Statement {
-            // Only an anchored store reads it.
+            // The sequence is read only while a store has an anchor, and this store has none.
             sequence: 0,
             bytes: inventory.statement,
         };

@@ -1,4 +1,5 @@
-//! Three replicas as one engine: each read goes to the next, and they take turns at leading.
+//! Three replicas as one engine: each read goes to the next replica, and the replicas take turns as
+//! the leader.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -14,7 +15,8 @@ use crate::replica::cluster::{Node, cluster};
 
 /// The rows that replicas keep for themselves.
 const OWN_ROWS: [&[u8]; 2] = [&[Table::Head.number()], &[Table::Terms.number()]];
-/// A takeover has a sequence number of its own, so a property that counts them needs one term.
+/// The commits that a replica leads for. A takeover uses up a sequence number, so a property that
+/// checks sequence numbers must fit within this many commits.
 const COMMITS_PER_TERM: usize = 5;
 
 pub(super) struct Replicas {

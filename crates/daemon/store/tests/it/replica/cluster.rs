@@ -24,7 +24,7 @@ const ROOT_KEY: [u8; 32] = [2; 32];
 pub(crate) enum Mishap {
     RequestLost,
     ReplyLost,
-    /// It arrives at [`Connection::deliver_delayed`].
+    /// The transaction arrives only when the test calls [`Connection::deliver_delayed`].
     Delayed,
     Full,
 }
