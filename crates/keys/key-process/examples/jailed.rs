@@ -110,7 +110,7 @@ fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
             let start = unsafe { HEAP.alloc(layout) };
             // SAFETY: the block is live.
             unsafe { HEAP.dealloc(start, layout) };
-            // SAFETY: it is not, which is what the allocator must notice.
+            // SAFETY: none. This is a deliberate double free, which the allocator must detect.
             unsafe { HEAP.dealloc(start, layout) };
         }
         _ => match what.strip_prefix("thread: ") {
@@ -167,11 +167,12 @@ fn ordinary_work(mut scratch: Scratch) -> String {
 }
 
 thread_local! {
-    /// Stored with the stack of its thread.
+    /// A thread-local variable, which must lie in the arena with its thread's stack.
     static LOCAL: Cell<u8> = const { Cell::new(0) };
 }
 
-/// Two threads that talk through a channel of the standard library, sealed off while they run.
+/// Exchanges messages with a second thread over a channel of the standard library, after the
+/// seccomp filter has been applied to both threads.
 fn run_in_thread(confined: Confined) {
     let (ask, asked) = std::sync::mpsc::channel::<u32>();
     let (answer, answered) = std::sync::mpsc::channel::<(u32, bool)>();
@@ -193,8 +194,9 @@ fn run_in_thread(confined: Confined) {
     tell("ran in the arena");
 }
 
-/// Holds patterns that follow from `seed` (in the heap: seed, on a stack: seed + 1, in registers and
-/// wiped: seed + 2, in registers: seed + 3, in ordinary memory: seed + 4) until the test is done.
+/// Keeps five byte patterns in different places until the test is done. The pattern of `seed` is in
+/// the heap, `seed + 1` on a stack, `seed + 2` in registers that are then wiped, `seed + 3` in
+/// registers that are not wiped, and `seed + 4` in ordinary memory.
 fn hold(confined: Confined, seed: u64) {
     let held = move || {
         let heap: Box<[u8; 32]> = Box::new(pattern(seed));
@@ -368,7 +370,7 @@ fn call(what: &str, parent: i64) -> i64 {
 
 fn raw(number: i64, [a, b, c, d, e, f]: [i64; 6]) -> i64 {
     // SAFETY: each attempt passes arguments that are valid or that the kernel refuses with EFAULT;
-    // those that map memory map it where nothing is.
+    // the attempts that map memory let the kernel choose an unused address.
     unsafe { libc::syscall(number, a, b, c, d, e, f) }
 }
 

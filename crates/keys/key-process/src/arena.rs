@@ -44,11 +44,12 @@ pub const ARENA_BYTES_MIN: usize = 2 << 20;
 /// The largest arena, in bytes: page numbers stay far inside 32 bits.
 pub const ARENA_BYTES_MAX: usize = 4 << 30;
 
-/// An arena that obtains all its pages at start takes this fraction of a per-user limit, and leaves
-/// the rest to the other processes of the server.
+/// Some kernels limit secret memory per user. There, [`Arena::secret_only`] takes the limit divided
+/// by this number, and leaves the rest to the other processes of the server.
 const SHARES_OF_USER_LIMIT: usize = 4;
 
-/// The least that such an arena requests beyond its minimum, for cached keys.
+/// Under a per-user limit, [`Arena::secret_only`] requests at least this much beyond its minimum
+/// size, for cached keys.
 const CACHE_BYTES_MIN: usize = 1 << 20;
 
 /// The kind of memory that the kernel provided for a region.
@@ -108,7 +109,8 @@ pub struct Arena {
     mapping: Mapping,
     /// Present if the kernel may refuse pages of `mapping` later.
     fallback: Option<FallbackMemory>,
-    /// The limit on the secret memory of all processes of the user, if the kernel has one.
+    /// The limit on the secret memory of all processes of the user, if the kernel charges secret
+    /// memory per user.
     user_limit: Option<usize>,
     page_bytes: usize,
 }
@@ -181,16 +183,18 @@ impl Arena {
         self
     }
 
-    /// Obtains the first `bytes` now, for stacks and root keys. If the kernel refuses, the whole
-    /// arena becomes locked memory: keys are not hidden while the stacks that use them are readable.
+    /// Makes the kernel back the first `bytes` with RAM now, for stacks and root keys. If the
+    /// kernel refuses, the whole arena becomes locked memory instead of secret memory. Hiding the
+    /// keys would be pointless while the stacks that use them are readable.
     pub fn obtain(&mut self, bytes: usize) {
         if let Some(fallback) = self.fallback.take_if(|_| !self.mapping.obtain(bytes)) {
             self.mapping = fallback.locked;
         }
     }
 
-    /// Returns the size for which to plan threads and caches. It respects a per-user limit of at
-    /// least `least`, so that caches overflow only if other processes use part of the limit.
+    /// Returns the size for which to plan threads and caches: the arena's size, or the per-user
+    /// limit on secret memory if that is smaller but at least `least`. The caches then overflow
+    /// into locked memory only if other processes use part of that limit.
     pub fn budget_bytes(&self, least: usize) -> usize {
         let limit = self.user_limit.filter(|limit| *limit >= least);
         self.shelter().bytes.min(limit.unwrap_or(usize::MAX))
@@ -215,7 +219,8 @@ impl Arena {
         }
     }
 
-    /// Puts a secret mapping in front of the locked one, if any secret memory is left.
+    /// If any secret memory is left, makes a secret mapping the arena's main memory, and keeps the
+    /// locked mapping as its fallback.
     fn prefer_secret(&mut self, kernel: &'static dyn Kernel) {
         if let Ok(secret) = Mapping::secret(kernel, self.shelter().bytes)
             && let Ok(reserve) = Mapping::secret(kernel, RESERVE_BYTES)

@@ -1,5 +1,5 @@
-//! The sockets that a key process serves: the one that it inherits, and those that it receives over
-//! that one at start. The sandbox forbids receiving descriptors later.
+//! The sockets that a key process serves. It inherits the first socket, and receives the others
+//! over that socket at start. The sandbox forbids receiving descriptors later.
 
 use std::io::{self, ErrorKind, IoSliceMut};
 use std::mem::MaybeUninit;
@@ -26,7 +26,7 @@ impl Channels {
         }
     }
 
-    /// Returns `count` sockets: `first`, and those that its first message carries.
+    /// Returns `count` sockets: `first`, and the sockets that the first message on `first` carries.
     ///
     /// # Errors
     /// The message cannot be received, or carries the wrong number of sockets.
@@ -43,7 +43,8 @@ impl Channels {
         1 + self.more.len()
     }
 
-    /// Closes all but the first `count` sockets, which shows their peers that they are not served.
+    /// Closes all but the first `count` sockets. The peer of a closed socket thereby learns that
+    /// the socket will not be served.
     pub fn keep(&mut self, count: usize) {
         self.more.truncate(count.saturating_sub(1));
     }

@@ -1,5 +1,9 @@
 //! The key process as a state machine without I/O: it takes request frames and returns reply
 //! frames, with injected randomness. It never returns plaintext key material or error messages.
+//!
+//! A *token* is a key's material and attributes, encrypted under a domain key. The *ring* is the
+//! set of domain keys, each numbered by its *epoch*. The *seal* is the content of `hsm.seal`: the
+//! encrypted root key and ring. A *lane* is a thread that serves a socket, and must not block.
 
 mod anchor;
 mod checkpoints;
@@ -54,7 +58,7 @@ pub struct Setup {
     /// The source of salts, nonces, keys and data keys.
     pub random: Arc<dyn Random>,
     /// The clock that limits the dates of signing keys, expires wrapping keys, and timestamps
-    /// checkpoints.
+    /// checkpoints of the audit log.
     pub clock: Arc<dyn Clock>,
     /// Memory for Argon2id, handed out one passphrase at a time.
     pub working_memory: Box<dyn WorkingMemory>,
@@ -78,7 +82,7 @@ pub struct KeyEngine {
     checkpoints: Checkpoints,
     anchor: Anchor,
     opened: RwLock<Option<Arc<Opened>>>,
-    /// Locked before `life`.
+    /// A thread that needs both locks takes this one before `life`.
     working_memory: Mutex<Box<dyn WorkingMemory>>,
     life: Mutex<ControlState>,
 }
@@ -99,13 +103,14 @@ struct ControlState {
     pending: Option<Pending>,
     /// The public keys of the seal's slots, in order; empty while sealed.
     public_keys: Vec<SlotPublicKey>,
-    /// The keys of the slots that this process has opened. They open seals from other nodes.
+    /// The keys of the slots that this process has opened. They also open the later seals that
+    /// other nodes write.
     slot_keys: Vec<SlotKey>,
     unsealed_by: String,
     challenges: Challenges,
 }
 
-/// A change that takes effect once its seal is durable.
+/// A change of the seal, which takes effect once the service confirms that the new seal is durable.
 struct Pending {
     seal: Seal,
     contents: Contents,
@@ -340,7 +345,8 @@ impl Need {
         }
     }
 
-    /// Audit signing keys are generated monthly, with no client waiting, so they need no spares.
+    /// Classifies `GenerateKey`. An RSA key that signs the audit log takes no spare key pair,
+    /// because such keys are generated monthly, with no client waiting.
     fn of_new_key(body: &[u8]) -> Self {
         let Ok(command) = wire::decode::<api::GenerateKey<'_>>(body) else {
             return Self::Nothing;
@@ -367,7 +373,8 @@ impl Need {
         }
     }
 
-    /// The scheme alone decides. A key that does not match it is rejected on any thread.
+    /// Classifies `Sign` by its scheme alone, without unwrapping the key. A key that does not match
+    /// the scheme is rejected on whichever thread runs the request.
     fn of_signature(body: &[u8]) -> Self {
         let scheme = wire::decode::<api::Sign<'_>>(body).map(|command| command.scheme);
         match scheme {
@@ -416,7 +423,7 @@ impl<'r> Call<'_, 'r, '_> {
 /// Helpers for the commands.
 impl KeyEngine {
     fn life(&self) -> MutexGuard<'_, ControlState> {
-        // A panic while the lock was held ends the process (threads abort), so poison cannot be seen.
+        // A panic aborts the process, so the lock is never seen poisoned.
         self.life.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -451,7 +458,7 @@ impl KeyEngine {
         }
     }
 
-    /// Activates `contents`, which are those of the seal in `life`.
+    /// Activates `contents`, which must be the decrypted contents of `life.seal`.
     fn publish(&self, life: &mut ControlState, contents: Contents) {
         let Contents {
             domain,

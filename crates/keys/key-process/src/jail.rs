@@ -55,7 +55,7 @@ pub struct Confined {
 }
 
 /// Denies ptrace and /proc/pid/mem to the process's own user. Call it before anything else, because
-/// access that was opened earlier is not revoked.
+/// it does not revoke access that another process has already opened.
 ///
 /// # Errors
 /// [`JailError::Dumpable`] when the kernel refuses.
@@ -92,12 +92,12 @@ pub fn confine(
         limits::limit_descriptors(contacts),
     );
     privileges::forbid_dumping().map_err(JailError::Dumpable)?;
-    // Before Landlock, which the kernel grants to the unprivileged only with no_new_privs.
+    // This precedes Landlock, which an unprivileged process may use only with no_new_privs.
     privileges::forbid_new_privileges().map_err(JailError::NoNewPrivileges)?;
     held.set(Protection::NoNewPrivileges, true);
     landlock::deny_everything(&mut held);
     privileges::drop_all(&mut held).map_err(JailError::Privileges)?;
-    // Repeated, because changing the user reset the flag to the system's default.
+    // Repeated, because changing the user has reset the dumpable flag to the system's default.
     privileges::forbid_dumping().map_err(JailError::Dumpable)?;
     held.set(Protection::NotDumpable, true);
     Ok(Confined {
@@ -125,8 +125,8 @@ impl Confined {
     }
 }
 
-/// Triggers the detection of vector registers. Libraries do that on first use, with system calls
-/// that the filter forbids.
+/// Triggers the detection of the processor's vector registers now. Libraries do that on first use,
+/// with system calls that the seccomp filter forbids.
 fn detect_cpu_features() {
     crate::threads::wipe_registers();
 }

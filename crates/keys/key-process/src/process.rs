@@ -1,6 +1,9 @@
 //! Starts `strongroom hsm` in any role: takes a new process through the steps of
 //! `docs/design/jail.md`, until its lanes (the threads that serve sockets) are running. No secret
 //! may exist before the last step.
+//!
+//! Besides the lanes, a *pool* of threads runs commands that take milliseconds, and one *slow
+//! worker* runs those that take longer.
 
 mod failure;
 mod memory;
@@ -38,8 +41,9 @@ const ARENA_BASE_BYTES: usize = 3 << 20;
 /// The part of [`ARENA_BASE_BYTES`] that an unsealed, idle process uses.
 const IDLE_BYTES: usize = 768 << 10;
 /// The nice value, out of 19, of the threads that run long operations. A higher value would lower
-/// the latency of a concurrent Encrypt, but it applies against every process on the machine. At
-/// this value they get a tenth of a processor beside busy threads, and signing must not starve.
+/// the latency of a concurrent Encrypt. But the value also applies against every other process on
+/// the machine, and signing must not starve. At this value, these threads get a tenth of a
+/// processor beside busy threads.
 const NICENESS: i32 = 10;
 /// One lane for each possible socket.
 const LANES_MAX: usize = CHANNELS_MAX;
@@ -136,7 +140,8 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     let (mut arena, scratch) = memory::take(&Source::Secretmem, secret_memory, least)?;
     let budget_bytes = arena.budget_bytes(least);
     let crew = smallest.grown_within(budget_bytes, channels.count());
-    // Each worker of the service has a socket after the first. An HSM has no such sockets.
+    // After the first socket, there is one socket for each worker thread of the service. An HSM has
+    // no such sockets.
     let workers = match R::CONTACTS {
         Contacts::Service => channels.count() - 1,
         Contacts::Applications => 0,
@@ -144,7 +149,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     arena.obtain(crew.working_set_bytes());
     let shelter = arena.shelter();
     channels.keep(crew.lanes);
-    // The lanes serve them for as long as the process lives.
+    // The sockets are leaked, because the lanes serve them for as long as the process lives.
     let channels: &'static Channels = Box::leak(Box::new(channels));
     if R::ORDINARY_BYTES > 0 {
         let ordinary = Arena::ordinary(R::ORDINARY_BYTES).map_err(StartError::Ordinary)?;
@@ -152,7 +157,8 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     }
     heap.enter_arena(arena).map_err(StartError::Arena)?;
     arena::shelter_crypto_library().map_err(|_| StartError::Allocator)?;
-    // The library's first use of randomness makes system calls that the sandbox forbids.
+    // Draw random bytes now, because the crypto library's first draw makes system calls that the
+    // sandbox forbids.
     BackendRandom.fill(&mut [0; 32]);
     // Likewise, the clock must initialize before the sandbox is entered.
     SystemClock.now();
@@ -160,7 +166,8 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         jail::confine(&channels.all(), shelter, R::CONTACTS).map_err(StartError::Jail)?;
     let sockets = R::prepare(channels.all()).map_err(StartError::Sockets)?;
 
-    // A quarter stays free, because the crypto library's allocations do not fill their pages.
+    // The key cache gets at most three quarters of the remaining arena. A quarter stays free,
+    // because the crypto library's allocations do not fill their pages.
     let key_cache_bytes = key_cache_bytes_max.min((budget_bytes - crew.arena_bytes()) / 4 * 3);
     let stage = Arc::new(Stage::<R>::default());
     let run_slow = |role: &R| role.run_slow(wipe_thread_state);
@@ -171,7 +178,8 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             if let Some(niceness) = R::POOL_NICENESS {
                 give_way(niceness);
             }
-            // The kernel lets two threads of low priority share a processor while another is idle.
+            // Pin each pool thread. Otherwise the kernel lets two threads of low priority share a
+            // processor while another processor is idle.
             affinity::pin(number, crew.pooled);
         };
         let run_pooled = |role: &R| role.run_pooled(wipe_thread_state);
@@ -197,14 +205,15 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     for lane in 0..crew.lanes {
         let (stage, begin) = (Arc::clone(&stage), begin.take());
         let settle = move || {
-            // A lane shares its worker's processor, so that neither has to wake another processor.
+            // A lane is pinned to the processor of the service's worker thread that it serves, so
+            // that neither has to wake another processor.
             if let Some(worker) = lane.checked_sub(1) {
                 affinity::pin(worker, workers);
             }
         };
         let serve = move || {
-            // The first lane creates the role. All threads wait for that, so it must not run on the
-            // low-priority slow worker.
+            // The first lane creates the role's state. All threads wait for that state, so the
+            // low-priority slow worker must not be the one to create it.
             if let Some(begin) = begin {
                 let protections = stage.jailed.wait();
                 stage.role.get_or_init(|| begin(*protections));
@@ -214,7 +223,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         spawn_settled(heap, &format!("lane{}", lane + 1), settle, serve)?;
     }
     let protections = confined.seal_off().map_err(StartError::Jail)?;
-    // Set once, by this thread alone.
+    // This cannot fail, because only this thread sets the value, once.
     let _ = stage.jailed.set(protections);
     park_forever()
 }
@@ -250,7 +259,7 @@ impl ThreadPlan {
     fn grown_within(mut self, arena_bytes: usize, sockets: usize) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let room = arena_bytes.saturating_sub(self.arena_bytes());
-        // The pool gets at most a quarter of the threads' half.
+        // Threads may use half of `room`, and the pool at most a quarter of that half.
         let more_pooled = (processors - 1).min(room / 8 / self.stack_bytes);
         let beside_keys = room / 2 - more_pooled * self.stack_bytes;
         let wanted = processors.max(sockets).min(LANES_MAX);

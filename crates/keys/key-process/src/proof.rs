@@ -12,13 +12,14 @@ use strongroom_key_protocol::command::BackupKeys;
 use strongroom_key_protocol::slot::{Challenge, Proof, SlotChange};
 use strongroom_key_protocol::wire::{List, decode, encode};
 
-/// How many unused challenges stay valid: more than the admin socket has connections.
+/// How many unused challenges stay valid. This exceeds the admin socket's number of connections, so
+/// concurrent operators do not displace each other's challenges.
 const CHALLENGES_MAX: usize = 32;
 
 /// The request that a proof authorizes.
 #[derive(Clone, Copy)]
 pub enum Subject<'s> {
-    /// A change that the key process makes.
+    /// A change of the slots, which the key process makes.
     Slots(&'s SlotChange),
     /// A change that the service makes, as the SHA-256 digest of its description.
     Recovery(&'s [u8]),

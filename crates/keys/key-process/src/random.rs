@@ -1,13 +1,14 @@
-//! Buffers the kernel's random bytes across the commands of one message, because a system call
-//! costs more than a salt. The buffer is wiped before a thread waits. Otherwise a machine that is
-//! cloned with its memory would reuse salts and nonces.
+//! Buffers the kernel's random bytes across the commands of one message, because a system call for
+//! each salt would cost more than generating its bytes. The buffer is wiped before a thread waits.
+//! Otherwise a machine that is cloned with its memory would reuse salts and nonces.
 
 use std::cell::RefCell;
 
 use strongroom_base::Random;
 use strongroom_base::env::RandomBuffer;
 
-/// Enough for four salts and nonces, the usual number of commands in a message on a busy server.
+/// Enough for the salts and nonces of four commands, the usual number in one message on a busy
+/// server.
 const DRAWN_BYTES: usize = 128;
 
 thread_local! {

@@ -1,9 +1,9 @@
 //! The threads that serve the engine.
 //!
 //! A lane is a thread that receives a message, runs its frames, and sends the replies on the same
-//! socket. It delegates commands that would block it. Private-key operations that take milliseconds
-//! go to a pool, which can use every free processor. Argon2 and RSA key generation go to one slow
-//! worker, which also generates spare RSA key pairs when it is idle.
+//! socket. A lane delegates the commands that would block it. Private-key operations that take
+//! milliseconds go to a pool, which can use every free processor. Argon2 and RSA key generation go
+//! to one slow worker, which also generates spare RSA key pairs when it is idle.
 
 pub mod connections;
 pub mod queue;
@@ -34,7 +34,7 @@ pub trait Answers: Sync {
     /// Returns whether [`Answers::make_spare`] has work.
     fn wants_spare(&self) -> bool;
 
-    /// Precomputes one spare. The slow worker calls it when it is idle.
+    /// Precomputes one spare RSA key pair. The slow worker calls this when it is idle.
     fn make_spare(&self);
 
     /// Returns whether the last request has been answered, which ends the process.
@@ -70,7 +70,8 @@ impl<A: Answers + Send> Answers for Arc<A> {
 pub enum InLane {
     /// The request was answered.
     Done,
-    /// The request was answered with a spare, which [`Answers::make_spare`] may replace.
+    /// The request was answered with a spare RSA key pair, which [`Answers::make_spare`] may
+    /// replace.
     DoneWithSpare,
     /// The request was not run, because it takes one or a few milliseconds.
     TakesMilliseconds,
@@ -86,7 +87,8 @@ const POOLED_WAITING_BYTES_MAX: usize = 1 << 20;
 const SLOW_WAITING_MAX: usize = 64;
 /// The most arena memory for the slow worker's queue.
 const SLOW_WAITING_BYTES_MAX: usize = 512 << 10;
-/// The longest command that may wait: an encryption context, two tokens of RSA-4096 keys, and a ciphertext or a recipient.
+/// The longest command that may wait in a queue. It has room for an encryption context, two
+/// encrypted RSA-4096 keys, and a ciphertext or a recipient.
 const WAITING_BODY_BYTES_MAX: usize = CONTEXT_LENGTH_MAX + (8 << 10);
 
 /// Replies are sent once they reach this size. The rest of the message has room for the longest
@@ -127,8 +129,8 @@ impl<'s, C: Answers> Server<'s, C> {
         }
     }
 
-    /// Runs lane number `lane` until its socket ends; lanes beyond the sockets share them. `before_waiting` runs
-    /// whenever the lane is about to wait.
+    /// Runs lane number `lane` until its socket ends. If there are more lanes than sockets, lanes
+    /// share sockets. `before_waiting` runs whenever the lane is about to wait.
     pub fn run_lane(&self, lane: usize, before_waiting: impl Fn()) -> Ended {
         let number = lane.checked_rem(self.sockets.len()).unwrap_or(0);
         let Some(socket) = self.sockets.get(number).copied() else {
@@ -252,7 +254,8 @@ fn send(socket: BorrowedFd<'_>, replies: &mut Vec<u8>) -> Result<(), Ended> {
             other => break other,
         }
     };
-    // Replies carry plaintexts. The spare capacity was already wiped after earlier replies.
+    // Replies carry plaintexts, so they are wiped. The vector's unused capacity needs no wiping,
+    // because that was done after the earlier replies.
     replies.as_mut_slice().wipe();
     replies.clear();
     sent.map(|_| ()).map_err(|_| Ended)

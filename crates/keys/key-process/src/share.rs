@@ -11,7 +11,7 @@ const BODY_LENGTH: usize = 4 + 1 + VALUE_LENGTH;
 /// The number of hexadecimal digits after the prefix in the text of a share.
 pub const TEXT_DIGITS: usize = 2 * (BODY_LENGTH + DIGEST_LENGTH);
 
-/// One share: which seal it belongs to, its number, its value.
+/// One share: the domain that it belongs to, its number and its value.
 pub struct UnsealShare {
     /// The first bytes of the domain id.
     pub domain: [u8; 4],

@@ -71,7 +71,8 @@ pub fn spawn(
     });
     create(&stack, job)?;
     std::mem::forget(stack);
-    // The thread drops its sender only after it has sent, or by ending the process.
+    // This returns only once the thread runs, because the thread sends before it drops its sender,
+    // and a panic before that ends the process.
     let _running = running.recv();
     Ok(())
 }
@@ -110,7 +111,7 @@ impl<'a> Stack<'a> {
     }
 
     fn allocate(heap: &'a Heap) -> Result<Self, SpawnError> {
-        // Without an arena there is no page size either.
+        // The heap knows the page size only once it has an arena, which the stack needs anyway.
         let guard_bytes = heap.kernel_page_bytes().ok_or(SpawnError::NoStack)?;
         // SAFETY: the layout is not empty.
         let base = unsafe { heap.alloc(Self::layout(guard_bytes)?) };

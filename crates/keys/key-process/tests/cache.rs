@@ -1,5 +1,6 @@
-//! Opened keys in an arena, as a key process has them. What a key takes there is reckoned, not counted, and an arena
-//! without room ends the process: so every kind of key fills it here. A program of its own, as its allocator is.
+//! Tests the cache of unwrapped keys inside an arena, as a key process has it. The cache only estimates each key's
+//! memory, and an exhausted arena ends the process. So this test fills the cache with every kind of key, and checks how
+//! much of the arena stays free. It is a separate test program, because it needs its own global allocator.
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 use std::iter;
@@ -25,7 +26,7 @@ static HEAP: Heap = Heap::new();
 const PAGE_BYTES: usize = 4096;
 const MIB: usize = 1 << 20;
 const CACHE_BYTES: usize = 3 * MIB;
-/// As in a key process, where a quarter of what keys may take stays free, and 3 MiB are for all else.
+/// Sized as in a key process: the cache gets three quarters of the memory for keys, and 3 MiB are for everything else.
 const ARENA_BYTES: usize = CACHE_BYTES / 3 * 4 + 3 * MIB;
 
 fn call<'a, C: Command<'a>>(engine: &KeyEngine, command: &C) -> C::Reply {
@@ -64,7 +65,7 @@ fn open_engine() -> KeyEngine {
     engine
 }
 
-/// Uses a key as its usage has it, so that the crypto library makes everything that it keeps with one.
+/// Uses a key according to its usage, so that the crypto library allocates all the state that it keeps with a key.
 fn use_key(engine: &KeyEngine, (spec, usage): (Spec, Usage), token: &[u8]) {
     match usage {
         Usage::EncryptDecrypt => {
@@ -108,7 +109,7 @@ fn use_key(engine: &KeyEngine, (spec, usage): (Spec, Usage), token: &[u8]) {
     }
 }
 
-/// How many MiB of the arena could still be had, page by page.
+/// Returns how many MiB of the arena are still free, by allocating pages until that fails.
 fn free_mib() -> usize {
     let mut pages: Vec<Vec<u8>> = Vec::with_capacity(ARENA_BYTES / PAGE_BYTES);
     let one_more = || {
@@ -149,7 +150,7 @@ fn keys_of_every_kind_fit_the_arena_and_use_it() {
         };
         let token = call(&engine, &GenerateKey { attributes }).token;
         for _ in 0..opened {
-            // Another token is another key to the cache.
+            // Rewrapping gives a new token (encrypted form), which the cache treats as another key.
             let token = call(&engine, &Rewrap { token: &token }).token;
             use_key(&engine, (spec, usage), &token);
         }

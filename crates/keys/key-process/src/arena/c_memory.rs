@@ -1,6 +1,6 @@
 //! malloc, realloc and free over the global allocator, in the shape that CRYPTO_set_mem_functions
 //! takes, so that the crypto library's objects lie in the arena and are wiped too. The size of a
-//! block stands in a header before it.
+//! block is stored in a header before it.
 
 use std::alloc::Layout;
 use std::ffi::{c_char, c_int, c_void};
@@ -22,8 +22,9 @@ pub fn shelter_crypto_library() -> Result<(), NotInstalled> {
         free,
     };
     keep_one_c_heap();
-    // SAFETY: the caller says that the process has one thread and has not called the library yet; the
-    // functions keep the contract of malloc, wipe what they free, call nothing back and do not unwind.
+    // SAFETY: the caller guarantees that the process has one thread and has not called the library
+    // yet; the functions keep the contract of malloc, wipe what they free, call nothing back and do
+    // not unwind.
     unsafe { danger_install_allocator(allocator) }
 }
 
@@ -43,7 +44,7 @@ fn keep_one_c_heap() {}
 /// ignored.
 ///
 /// # Safety
-/// None is needed of the caller; the type is the one that C expects.
+/// The caller has no obligations. The function is `unsafe` only to match the type that C expects.
 pub unsafe extern "C" fn malloc(size: usize, _file: *const c_char, _line: c_int) -> *mut c_void {
     let Some(layout) = layout_of(size) else {
         return std::ptr::null_mut();
@@ -66,10 +67,10 @@ pub unsafe extern "C" fn realloc(
     line: c_int,
 ) -> *mut c_void {
     if block.is_null() {
-        // SAFETY: malloc asks nothing of its caller.
+        // SAFETY: `malloc` has no preconditions.
         return unsafe { malloc(size, file, line) };
     }
-    // SAFETY: the caller says that the block is ours and live.
+    // SAFETY: the caller guarantees that the block is live and came from these functions.
     let (start, old) = unsafe { locate(block) };
     let Some(new) = layout_of(size) else {
         return std::ptr::null_mut();
@@ -88,7 +89,7 @@ pub unsafe extern "C" fn free(block: *mut c_void, _file: *const c_char, _line: c
     if block.is_null() {
         return;
     }
-    // SAFETY: the caller says that the block is ours and live.
+    // SAFETY: the caller guarantees that the block is live and came from these functions.
     let (start, layout) = unsafe { locate(block) };
     // SAFETY: `start` was allocated with exactly this layout.
     unsafe { std::alloc::dealloc(start, layout) };
@@ -117,7 +118,8 @@ unsafe fn locate(block: *mut c_void) -> (*mut u8, Layout) {
     let size = unsafe { start.cast::<usize>().read() };
     match layout_of(size) {
         Some(layout) => (start, layout),
-        // INVARIANT: `finish` ran with a size that had a layout; another one is corruption.
+        // INVARIANT: `finish` stored only sizes that have a layout, so any other size means that
+        // the header is corrupt.
         None => std::process::abort(),
     }
 }

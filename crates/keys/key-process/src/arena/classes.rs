@@ -5,7 +5,8 @@ use std::alloc::Layout;
 
 use super::PAGE_BYTES;
 
-/// A block size and the pages of one span of such blocks.
+/// A block size, and the number of pages in one span: a run of pages that is divided into blocks of
+/// this size.
 pub(super) struct Class {
     pub(super) block_bytes: usize,
     pub(super) span_pages: usize,

@@ -19,7 +19,7 @@ thread_local! {
 /// Runs `work`, which creates or copies root or domain keys. If secret memory is exhausted, its
 /// allocations come from a reserve of secret memory instead of from locked memory.
 pub fn with_root_keys<T>(work: impl FnOnce() -> T) -> T {
-    // A panic aborts a key process, so the flag needs no guard.
+    // A panic aborts a key process, so no drop guard is needed to restore the flag.
     let outer = HANDLES_ROOT_KEYS.replace(true);
     let result = work();
     HANDLES_ROOT_KEYS.set(outer);
@@ -30,7 +30,7 @@ pub fn with_root_keys<T>(work: impl FnOnce() -> T) -> T {
 pub(super) struct FallbackMemory {
     /// Locked memory, as large as the arena.
     pub(super) locked: Mapping,
-    /// [`RESERVE_BYTES`] of secret memory, already obtained.
+    /// [`RESERVE_BYTES`] of secret memory, which the kernel has already backed with RAM.
     pub(super) reserve: Mapping,
 }
 

@@ -145,7 +145,9 @@ impl Heap {
     /// allocation ends the process, so code that retains client data must reject it in time.
     pub fn free_bytes(&self) -> usize {
         let free = self.space().map_or(usize::MAX, Space::free_bytes);
-        // The fallback is as large as the arena, so it alone can supply this much.
+        // Other processes may take the secret pages, so only the locked fallback is guaranteed. It
+        // is as large as the arena. After subtracting what the fallback has handed out, the
+        // fallback alone can therefore supply the result.
         free.saturating_sub(
             self.fallback
                 .get()
@@ -175,15 +177,17 @@ impl Default for Heap {
     }
 }
 
-// SAFETY: all allocators behind it keep the contract: a live allocation overlaps no other, is
-// aligned as asked, and is freed by the one that made it, told apart by address. Nothing unwinds.
+// SAFETY: all underlying allocators keep the contract: a live allocation overlaps no other and is
+// aligned as requested. An allocation is freed only by the allocator that made it, which its
+// address identifies. Nothing unwinds.
 unsafe impl GlobalAlloc for Heap {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         match self.space() {
             Some(arena) => self.allocate(arena, layout),
             None => {
                 memory::note_allocated(layout.size());
-                // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
+                // SAFETY: the caller's guarantees about `layout` are exactly what `outside`
+                // requires.
                 unsafe { self.outside.alloc(layout) }
             }
         }
@@ -195,7 +199,8 @@ unsafe impl GlobalAlloc for Heap {
             Some(arena) => self.allocate(arena, layout),
             None => {
                 memory::note_allocated(layout.size());
-                // SAFETY: the caller's promise about `layout` is the one every allocator asks for.
+                // SAFETY: the caller's guarantees about `layout` are exactly what `outside`
+                // requires.
                 unsafe { self.outside.alloc_zeroed(layout) }
             }
         }
@@ -203,14 +208,14 @@ unsafe impl GlobalAlloc for Heap {
 
     unsafe fn dealloc(&self, start: *mut u8, layout: Layout) {
         let Some(arena) = self.space() else {
-            // SAFETY: without an arena, `outside` gave it for this layout.
+            // SAFETY: without an arena, `outside` allocated `start` with this layout.
             return unsafe { self.release_outside(start, layout) };
         };
         match self.space_of(arena, start) {
-            // SAFETY: the address lies in this space, so it gave it for this layout.
+            // SAFETY: `start` lies in this space, so the space allocated it with this layout.
             Some(space) => unsafe { space.release(start, layout) },
-            // The block is leaked, because freeing it may need system calls that the sandbox
-            // forbids.
+            // The block was allocated before the arena was entered. It is wiped but leaked, because
+            // freeing it may need system calls that the sandbox forbids.
             // SAFETY: the caller gives the bytes up, so no one else uses them.
             None => unsafe { wipe(start, layout.size()) },
         }
@@ -228,7 +233,8 @@ unsafe impl GlobalAlloc for Heap {
             unsafe { wipe(start.wrapping_add(layout.size() - cut), cut) };
             return start;
         }
-        // Never the other allocator's own realloc: it moves a block without wiping where it was.
+        // Never call the `realloc` of `outside`, which moves a block without wiping its old
+        // location.
         // SAFETY: the caller owns `start` of `layout` and asks for a valid, non-zero new size.
         unsafe { self.relocate(start, layout, new) }
     }
@@ -238,7 +244,7 @@ impl Heap {
     /// # Safety
     /// `start` must be a live allocation of `layout`, and `new` not empty.
     unsafe fn relocate(&self, start: *mut u8, layout: Layout, new: Layout) -> *mut u8 {
-        // SAFETY: `new` is not empty, says the caller.
+        // SAFETY: the caller guarantees that `new` is not empty.
         let moved = unsafe { self.alloc(new) };
         if moved.is_null() {
             return moved;
@@ -257,7 +263,7 @@ impl Heap {
         memory::note_freed(layout.size());
         // SAFETY: the caller gives the bytes up, so no one else uses them.
         unsafe { wipe(start, layout.size()) };
-        // SAFETY: `outside` made this allocation, says the caller.
+        // SAFETY: the caller guarantees that `outside` made this allocation.
         unsafe { self.outside.dealloc(start, layout) };
     }
 }

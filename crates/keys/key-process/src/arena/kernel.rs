@@ -89,9 +89,10 @@ unsafe impl Kernel for Source {
     }
 
     unsafe fn obtain(&self, page: *mut u8) -> bool {
-        // A refused page fault is EFAULT inside a system call, but SIGBUS in user space. The C
-        // library's getrandom may run in user space (vDSO), and secret memory does not support
-        // MADV_POPULATE_WRITE.
+        // The page is faulted in by letting a system call write to it. If the kernel refuses the
+        // page, the call returns EFAULT, whereas an access from user space would raise SIGBUS. The
+        // call is made directly, because the C library's getrandom may run in user space (vDSO).
+        // MADV_POPULATE_WRITE is no alternative, because secret memory does not support it.
         // SAFETY: the kernel writes at most one byte, to a page that is not in use.
         while unsafe { libc::syscall(libc::SYS_getrandom, page, 1_usize, 0_usize) } != 1 {
             if io::Error::last_os_error().kind() != io::ErrorKind::Interrupted {
@@ -129,8 +130,9 @@ unsafe impl Kernel for Source {
     }
 }
 
-/// Removes RLIMIT_MEMLOCK if the process has CAP_SYS_RESOURCE, else raises it to the hard limit.
-/// No finite value is always enough, because other processes of the user may count against it.
+/// Removes RLIMIT_MEMLOCK if the process has CAP_SYS_RESOURCE, and otherwise raises it to the hard
+/// limit. No finite limit is always enough, because the secret memory of the user's other processes
+/// may count against it.
 pub(crate) fn raise_lock_limit() {
     for maximum in [None, getrlimit(Resource::Memlock).maximum] {
         let current = maximum;

@@ -1,5 +1,5 @@
-//! A mutual exclusion lock for the allocator: it allocates nothing and waits on a private futex,
-//! because a shared one cannot be waited on where the address lies in secret memory.
+//! A mutual exclusion lock for the allocator. It allocates nothing. It waits on a private futex,
+//! because the kernel cannot wait on a shared futex that lies in secret memory.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 

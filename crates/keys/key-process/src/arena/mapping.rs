@@ -11,7 +11,8 @@ use super::kernel::{Kernel, kernel_page_bytes};
 use super::lock::Lock;
 use super::{Memory, MemoryProtection};
 
-/// After the kernel refuses a page, this many requests fail without a system call.
+/// After the kernel refuses a page, this many further requests for pages fail at once, without a
+/// system call.
 const REQUESTS_SKIPPED: u32 = 256;
 
 /// A private, zero-filled region; unmapped on drop. Only the prefix that [`Mapping::obtain`] has
@@ -34,7 +35,7 @@ unsafe impl Send for Mapping {}
 unsafe impl Sync for Mapping {}
 
 impl Mapping {
-    /// Maps `bytes` of secret memory, none of it obtained yet.
+    /// Maps `bytes` of secret memory, none of which is accessible before [`Mapping::obtain`].
     pub(super) fn secret(kernel: &'static dyn Kernel, bytes: usize) -> io::Result<Self> {
         let bytes = whole_pages(bytes)?;
         let mut mapping = Self::new(kernel, kernel.map_secret(bytes)?, bytes, Memory::Secretmem);
@@ -147,7 +148,8 @@ impl Mapping {
         let advice = match self.shelter.memory {
             Memory::Locked => Advice::LinuxDontneedLocked,
             Memory::Unlocked => Advice::LinuxDontNeed,
-            // Secret pages are freed only with their mapping.
+            // Secret pages are freed only when they are unmapped, so the mapping is replaced with a
+            // new one.
             Memory::Secretmem => {
                 if *self.obtained.get_mut() > 0
                     && let Ok(unused) = Self::secret(self.kernel, self.shelter.bytes)

@@ -1,5 +1,6 @@
 //! The allocator's metadata for each page. It is kept in ordinary memory: it holds no secret, and a
-//! buffer overflow inside the arena cannot reach it.
+//! buffer overflow inside the arena cannot reach it. A *span* is a group of consecutive pages that
+//! is divided into equal blocks. A *run* is a group of consecutive pages that forms one allocation.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -46,15 +47,15 @@ pub(super) struct Page {
 }
 
 impl Page {
-    /// Returns the metadata for `count` unused pages. The kernel allocates it on first write, which
-    /// for most of a large arena never happens.
+    /// Returns the metadata for `count` unused pages. The kernel backs this memory only when it is
+    /// first written, and most of a large arena's metadata never is.
     pub(super) fn fresh(count: usize) -> Box<[Self]> {
         let pages = Box::new_zeroed_slice(count);
         // SAFETY: a `Page` consists of integers, for which zero is valid.
         unsafe { pages.assume_init() }
     }
 
-    /// Makes it the first page of a span of `blocks` free blocks of `class`.
+    /// Makes this page the first page of a span of `blocks` free blocks of `class`.
     pub(super) fn begin_span(&self, class: usize, blocks: usize) {
         self.class.store(narrow(class), Ordering::Relaxed);
         self.blocks.store(narrow(blocks), Ordering::Relaxed);
@@ -65,7 +66,7 @@ impl Page {
         }
     }
 
-    /// Makes it the first page of a run of `count` whole pages.
+    /// Makes this page the first page of a run of `count` whole pages.
     pub(super) fn begin_run(&self, count: usize) {
         self.class.store(WHOLE_PAGES, Ordering::Relaxed);
         self.blocks.store(narrow(count), Ordering::Relaxed);
@@ -76,7 +77,7 @@ impl Page {
         self.class.load(Ordering::Relaxed)
     }
 
-    /// The blocks of its span, or the pages of its run.
+    /// Returns the number of blocks in the page's span, or of pages in its run.
     pub(super) fn count(&self) -> u32 {
         self.blocks.load(Ordering::Relaxed)
     }

@@ -1,4 +1,4 @@
-//! Runs of whole pages, first fit over one bit per page.
+//! Allocates runs of consecutive pages, by first fit in a bitmap with one bit per page.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};

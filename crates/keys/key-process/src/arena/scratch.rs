@@ -1,5 +1,5 @@
 //! Working memory for one slow computation (Argon2id), outside the arena because it is larger than
-//! the arena may be. It must not outlive the computation with its contents.
+//! the arena may be. Its contents must be wiped when the computation ends.
 
 use std::io;
 
@@ -21,7 +21,7 @@ pub struct Scratch {
     kernel: &'static dyn Kernel,
     /// The limit on the secret memory of all processes of the user, if the kernel has one.
     user_limit: Option<usize>,
-    /// The best memory that could be reserved at start.
+    /// The best-protected memory that could be reserved at start.
     reserved: Mapping,
     /// Secret memory that an earlier computation obtained.
     retained: Option<Mapping>,
@@ -53,8 +53,8 @@ impl Scratch {
         self.reserved.shelter()
     }
 
-    /// Runs `work` on `count` blocks of the best memory available now, and wipes them. Returns
-    /// false, without running it, if there is not enough memory.
+    /// Runs `work` on `count` blocks of the best-protected memory available now, and wipes them.
+    /// Returns false, without running it, if there is not enough memory.
     pub fn lend(&mut self, count: usize, work: &mut dyn FnMut(&mut [Argon2Block])) -> bool {
         let bytes = count.saturating_mul(size_of::<Argon2Block>());
         if bytes > SCRATCH_BYTES_MAX {
@@ -82,9 +82,11 @@ impl Scratch {
         self.reserved.release_pages();
     }
 
-    /// Obtains secret memory from a kernel that cannot reserve it in advance.
+    /// Tries to get `bytes` of secret memory now. This applies only to a kernel that limits secret
+    /// memory per user, where it cannot be reserved in advance.
     fn obtain_secret(&mut self, bytes: usize) -> Option<Mapping> {
-        // An attempt that cannot succeed would briefly take all pages from the user's arenas.
+        // Do not try unless the limit leaves room for an arena too. The attempt would fail, but
+        // only after briefly taking all the secret pages that the user's arenas may need.
         if bytes + ARENA_BYTES_MIN > self.user_limit? {
             return None;
         }

@@ -1,6 +1,6 @@
 //! The allocator inside the arena: spans of equal blocks, and runs of whole pages. Free memory is
-//! always zero, because the free lists are kept elsewhere. Freeing memory that matches no
-//! allocation ends the process.
+//! always zero, because it is wiped when it is freed and the free lists are kept outside the arena.
+//! Freeing memory that matches no allocation ends the process.
 
 use std::alloc::Layout;
 use std::mem::ManuallyDrop;
@@ -21,7 +21,8 @@ pub(super) struct Space {
     classes: [Spans; CLASSES.len()],
 }
 
-/// The spans of a class that have a free block, as a list through their first pages.
+/// The spans of a size class that have a free block, as a list that is linked through the metadata
+/// of their first pages.
 struct Spans {
     lock: Lock,
     first: Link,

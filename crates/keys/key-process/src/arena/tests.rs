@@ -1,4 +1,5 @@
-//! The allocator against its promises: nothing overlaps, free memory is zero, exhaustion is null.
+//! Tests of the allocator's promises: allocations never overlap, free memory is zero, and an
+//! exhausted arena returns null.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_void;
@@ -24,7 +25,8 @@ fn layout(size: usize, align: usize) -> Layout {
     Layout::from_size_align(size, align).unwrap()
 }
 
-/// The bytes at `start`, which must stay mapped: arenas are never unmapped.
+/// Returns the bytes at `start`, which must stay mapped. That holds even for freed memory of an
+/// arena, because arenas are never unmapped.
 pub(crate) fn peek<'a>(start: *const u8, length: usize) -> &'a [u8] {
     // SAFETY: the tests look only at mapped memory that no other thread writes meanwhile.
     unsafe { std::slice::from_raw_parts(start, length) }
@@ -256,7 +258,7 @@ fn c_functions_keep_contents_and_take_null() {
     reason = "a sequence of C calls"
 )]
 unsafe fn check_c_functions() {
-    // SAFETY: as for the caller.
+    // SAFETY: each block is used between its allocation and its release, within its size.
     unsafe {
         let block = super::malloc(40, null(), 0);
         assert_eq!(block.addr() % 16, 0);
@@ -327,7 +329,7 @@ fn gaps_do_not_count_as_unfragmented_ordinary_memory() {
 fn what_is_no_secret_lies_in_ordinary_memory_if_it_is_said_so() {
     let heap = heap();
     let usual = layout(100, 8);
-    // Nothing changes before there is any.
+    // Before ordinary memory has been added, `in_ordinary` allocates in the arena.
     assert!(heap.contains(heap.in_ordinary(|| allocate(&heap, usual))));
     heap.add_ordinary(Arena::ordinary(ARENA_BYTES_MIN).unwrap())
         .unwrap();
@@ -340,7 +342,8 @@ fn what_is_no_secret_lies_in_ordinary_memory_if_it_is_said_so() {
     assert!(!outside.is_null() && !heap.contains(outside));
     assert_eq!(heap.free_bytes(), free);
     assert_eq!(heap.free_ordinary_bytes(), free_ordinary - 10 * PAGE_BYTES);
-    // What grows elsewhere moves there, and leaves nothing behind.
+    // A block that is resized outside `in_ordinary` moves into the arena, and its old location is
+    // wiped and freed.
     fill(outside, large.size(), 7);
     let moved = resize(&heap, outside, large, 20 * PAGE_BYTES);
     assert!(heap.contains(moved));

@@ -1,6 +1,10 @@
-//! Tracks the store's position during this run of the key process. The position is unknown until
-//! the store has been compared with its anchor. No sequence is issued twice, and the store cannot
-//! return to a position before the last confirmed one.
+//! Tracks the store's [`Position`] during this run of the key process. A *statement* is a position
+//! that the key process has authenticated; the store and the anchor file each hold one. The
+//! position is unknown until the store has been compared with its anchor. No sequence number is
+//! issued twice, and the store cannot return to a position before the last confirmed one.
+//!
+//! An *epoch* here is unrelated to domain keys: it counts how often an operator has accepted a
+//! store that did not match its anchor.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -24,7 +28,8 @@ struct State {
     last: Option<Last>,
 }
 
-/// The bounds of the store's sequence: `standing` is confirmed, and `given` is the highest issued.
+/// The bounds of the store's sequence number: `standing` is the last number that the store is known
+/// to have committed, and `given` is the highest number issued.
 #[derive(Clone, Copy)]
 struct Last {
     epoch: u32,
@@ -43,8 +48,8 @@ pub(super) fn first_of(root: [u8; 32], seal: u64) -> Position {
     }
 }
 
-/// The store's root, and the positions in those statements of the store and the anchor that are
-/// authentic.
+/// The store's root, and the positions that the statements in the store and in the anchor give. A
+/// position is `None` if its statement is missing or not authentic.
 pub(super) struct Verified {
     root: [u8; 32],
     store: Option<Position>,
@@ -96,7 +101,8 @@ impl StatementSigner {
 }
 
 impl Verified {
-    /// Compares the store with the anchor, and both with the version `seal` of the current seal.
+    /// Compares the store with the anchor. Also checks that neither has recorded a later version of
+    /// `hsm.seal` than `seal`, the version in use.
     pub(super) fn fit(&self, seal: u64) -> Fit {
         let fit = match (&self.store, &self.anchor) {
             (_, None) => Fit::AnchorMissing,
@@ -165,7 +171,7 @@ impl Verified {
 }
 
 impl Anchor {
-    /// Returns whether the store matches its anchor, which commands on tokens require.
+    /// Returns whether the store matches its anchor, which every command that uses a key requires.
     pub(super) fn is_compared(&self) -> bool {
         self.state().is_compared
     }
@@ -185,7 +191,8 @@ impl Anchor {
         fit
     }
 
-    /// Confirms the sequence `base`, and issues the next position.
+    /// Records that the store has committed the sequence number `base`, and issues the next
+    /// position.
     pub(super) fn advance(&self, base: u64, root: [u8; 32], seal: u64) -> Outcome<Position> {
         let mut state = self.state();
         if !state.is_compared {

@@ -1,5 +1,6 @@
-//! Tracks the last signed position of each audit log. A position never decreases. Only a restart of
-//! the key process resets it, and that changes the boot id.
+//! Tracks the last checkpoint (signed position) of each audit log. A position never decreases. Only
+//! a restart of the key process resets it, and a restart shows in the log, because it changes the
+//! boot id that each checkpoint contains.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -8,7 +9,8 @@ use strongroom_key_protocol::Code;
 
 use super::Outcome;
 
-/// The most logs in one run. A server begins another only when it finds that its log was reverted.
+/// The most logs in one run of the key process. A server begins another log only when it finds that
+/// its log was reverted.
 pub(super) const LOGS_MAX: usize = 8;
 
 /// A position in one writer's log.

@@ -1,4 +1,5 @@
-//! The symmetric ciphertext: derived keys, a commitment, AES-256-GCM. Its layout is drawn in
+//! The symmetric ciphertext format. Each message gets its own derived AES-256-GCM key, and a
+//! commitment that binds the ciphertext to that key. The layout is drawn in
 //! `docs/reference/formats.md`.
 
 use strongroom_base::{Random, Secret};
@@ -102,7 +103,8 @@ pub(super) fn open(
         return Err(Unauthentic);
     }
     let derived = key.derive(parts.salt);
-    // Before GCM: a ciphertext made under two keys at once must open under neither by chance of the tag.
+    // Check the commitment before GCM. GCM alone does not commit to its key: an attacker can craft
+    // a ciphertext whose tag is valid under two keys.
     if !Secret::new(derived.commitment).matches(parts.commitment) {
         return Err(Unauthentic);
     }

@@ -1,4 +1,5 @@
-//! The days for which signing keys may be derived: the first label of a chain is a date.
+//! The days for which SigV4 signing keys may be derived. The first label in the derivation of such
+//! a key is its date.
 
 use std::time::Duration;
 

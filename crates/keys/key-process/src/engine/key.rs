@@ -1,5 +1,5 @@
-//! A key that is ready for use: the material of a token, parsed once. The commands check its state
-//! and usage.
+//! A key that is ready for use: its decrypted material, parsed once. The commands check the key's
+//! state and usage.
 
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::HmacKey;
@@ -34,7 +34,8 @@ pub(super) enum Form {
     RsaSigning(RsaKeyPair),
     RsaDecrypting(RsaDecryptingKey),
     Ec(EcKeyPair),
-    // Boxed: its numbers are inline, and moving it would leave copies of them.
+    // Boxed, because the pair holds its numbers inline, and moving it would leave copies of the
+    // private key behind.
     Sm2(Box<Sm2KeyPair>),
     Ed25519(Ed25519KeyPair),
     MlDsa(MlDsaKeyPair),
@@ -42,7 +43,8 @@ pub(super) enum Form {
 }
 
 impl Key {
-    /// Parses unwrapped material. Material that is invalid for its spec counts as a bad token.
+    /// Parses unwrapped material. Material that is invalid for its spec fails with `TokenRefused`,
+    /// like a key that does not decrypt.
     pub(super) fn load(
         attributes: &Attributes<'_>,
         material: &Secret<Vec<u8>>,
@@ -78,13 +80,15 @@ impl Key {
 }
 
 impl Weigh for Key {
-    /// Measured by `tests/cache.rs`, with a little to spare.
+    /// Returns an estimate of the key's memory. The figures were measured with `tests/cache.rs`,
+    /// and include a small margin.
     fn bytes(&self) -> usize {
         match &self.form {
             Form::Symmetric(_) | Form::SigningSecret(_) => PLACE_BYTES,
             Form::Ec(_) | Form::Sm2(_) | Form::Ed25519(_) => 1 << 10,
             Form::Hmac(_) | Form::Codes(_) => 1600,
-            // Per byte of the modulus: the private key's numbers, Montgomery and blinding state.
+            // 28 bytes for each byte of the modulus cover the private key's numbers, and the
+            // library's Montgomery and blinding state.
             Form::RsaSigning(pair) => pair.size().bytes() * 28,
             Form::RsaDecrypting(pair) => pair.size().bytes() * 28,
             // The expanded keys of FIPS 204 table 2 and FIPS 203 table 3, public and private.

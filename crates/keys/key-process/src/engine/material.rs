@@ -1,5 +1,5 @@
-//! Generates, imports and identifies the key material in tokens. Each key has one canonical
-//! encoding, so equal keys have equal identifiers regardless of their origin.
+//! Generates, imports and identifies key material. Each key has one canonical encoding, so equal
+//! keys have equal identifiers regardless of their origin.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::{HmacHash, HmacSha256};
@@ -126,8 +126,9 @@ fn raw(bytes: &Secret<Vec<u8>>, least: usize, most: usize) -> Option<Secret<Vec<
         .then(|| bytes.clone().into())
 }
 
-/// Returns the block size of the hash (FIPS 180-4 §1, figure 1). HMAC hashes a longer key first
-/// (RFC 2104 §2), so that key and its hash would be equivalent.
+/// Returns the block size of the hash (FIPS 180-4 §1, figure 1). It is the longest HMAC key that
+/// can be imported: HMAC hashes a longer key first (RFC 2104 §2), so such a key and its hash would
+/// be equivalent.
 fn block_bytes(hash: HmacHash) -> usize {
     match hash {
         HmacHash::Sha224 | HmacHash::Sha256 => 64,
@@ -157,8 +158,10 @@ pub(super) fn random_bytes(random: &dyn Random, length: usize) -> Secret<Vec<u8>
 /// The identifier of `material` under `identity`.
 pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> MaterialId {
     match Kind::of(spec) {
-        // The identifier is derived from a labelled hash of the material, because callers can
-        // request HMACs under the material itself. HMAC treats a long key as its plain hash.
+        // For an HMAC key, the identifier is derived from a hash of the material. If it were
+        // derived from the material itself, a caller could compute it with GenerateMac. The hash
+        // has a label, because HMAC replaces a long key with its plain hash, which is therefore
+        // equivalent to the key.
         Kind::Hmac(_) => {
             let hashed = Secret::new(digest::sha256(&[HMAC_MATERIAL_LABEL, material]));
             derive_material_id(&HmacSha256::new(hashed.expose()), identity)

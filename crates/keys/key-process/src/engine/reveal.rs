@@ -1,5 +1,6 @@
-//! The keys of an open engine, for the tests that search memory and disks for them. Compiled only in
-//! debug builds, and never reachable through a command: a test reveals what its own engine opened.
+//! Reveals the keys of an open engine, for the tests that search memory and disks for them. It is
+//! compiled only in debug builds, and no command reaches it: a test can reveal only the keys of an
+//! engine in its own process.
 
 use strongroom_base::Secret;
 use strongroom_key_protocol::Code;
@@ -10,17 +11,17 @@ use super::{KeyEngine, Outcome, cipher, token};
 pub struct DomainKeys {
     /// The root key.
     pub root: Secret<[u8; 32]>,
-    /// The key that seals the ring in the seal's present version.
+    /// The key that encrypts the ring of domain keys in the present version of `hsm.seal`.
     pub ring: Secret<[u8; 32]>,
     /// The domain keys of all epochs, oldest first.
     pub epochs: Vec<Secret<[u8; 32]>>,
 }
 
-/// The keys that belong to one exported key token.
+/// The keys that belong to one token: a key in the encrypted form that the service stores.
 pub struct TokenKeys {
     /// The key material: raw bytes, a text, a seed, or PKCS#8.
     pub material: Secret<Vec<u8>>,
-    /// The key that wraps it in this token.
+    /// The key that wraps the material in this token.
     pub wrapping: Secret<[u8; 32]>,
 }
 
@@ -28,7 +29,7 @@ impl KeyEngine {
     /// The keys of the open domain.
     ///
     /// # Errors
-    /// [`Code::Sealed`] when none is open.
+    /// [`Code::Sealed`] if no domain is open.
     pub fn danger_reveal_domain(&self) -> Result<DomainKeys, Code> {
         let opened = self.unsealed()?;
         let domain = &opened.domain;
@@ -62,7 +63,8 @@ impl KeyEngine {
     /// Returns the material of `token`, and the key that wraps it.
     ///
     /// # Errors
-    /// Those of opening a token.
+    /// [`Code::Sealed`] if no domain is open, and [`Code::TokenRefused`] if the token does not
+    /// decrypt.
     pub fn danger_reveal_token(&self, token: &[u8]) -> Result<TokenKeys, Code> {
         let opened = self.unsealed()?;
         let (_, material) = token::unwrap(&opened.domain, token)?;
@@ -76,7 +78,8 @@ impl KeyEngine {
     /// The key that encrypts the message in `ciphertext`, made under the symmetric key of `token`.
     ///
     /// # Errors
-    /// Those of using a key, and [`Code::CiphertextRefused`] when it made no such ciphertext.
+    /// The errors of [`Self::danger_reveal_token`], [`Code::UsageRefused`] if the key is not
+    /// symmetric, and [`Code::CiphertextRefused`] if `ciphertext` has no valid header.
     pub fn danger_reveal_message_key(
         &self,
         token: &[u8],

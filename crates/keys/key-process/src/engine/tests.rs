@@ -24,7 +24,7 @@ mod recipients;
 mod refusals;
 mod slots;
 
-/// Counts up: every run is the same, and no two draws are.
+/// Deterministic randomness from a counter: every run draws the same values, and no value repeats.
 struct Counting(Mutex<u64>);
 
 impl Random for Counting {
@@ -38,7 +38,7 @@ impl Random for Counting {
     }
 }
 
-/// Noon of 22 November 2026, for ever.
+/// A clock that always shows noon on 22 November 2026.
 struct Frozen;
 
 impl Clock for Frozen {
@@ -189,7 +189,7 @@ fn unsealed(seal: &[u8]) -> KeyEngine {
     engine
 }
 
-/// Nothing but the root of an empty store.
+/// Describes an empty store that has no anchor statement, in the store or in the anchor file.
 fn nothing() -> Found<'static> {
     Found {
         root: [0; 32],
@@ -199,7 +199,8 @@ fn nothing() -> Found<'static> {
     }
 }
 
-/// Has the engine believe that its store, which no test of it looks at, fits.
+/// Makes the engine accept an empty store as matching its anchor, for tests that need usable keys
+/// but no store.
 fn compare(engine: &KeyEngine) {
     let accepted = AcceptAnchor {
         found: nothing(),
@@ -528,7 +529,8 @@ fn every_altered_ciphertext_or_context_is_one_refusal() {
     for at in 0..ciphertext.len() {
         let mut flipped = ciphertext.clone();
         flipped[at] ^= 1;
-        // Bytes 2 (2 and 3 differ in one bit) stays well formed and must fail by authentication.
+        // Byte 2 is the `Maker`, whose values 2 and 3 differ in this bit. That header stays well
+        // formed, so authentication must reject it.
         assert_eq!(
             decrypt(&engine, &key.token, b"context", &flipped).err(),
             Some(Code::CiphertextRefused),

@@ -1,4 +1,5 @@
-//! Exported key tokens: key material wrapped under a domain key, its attributes bound to it.
+//! Exported key tokens, the form in which the service stores keys. A token is key material that is
+//! encrypted under a domain key, with the key's attributes as associated data.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::{aead, kdf};
@@ -9,10 +10,10 @@ use crate::keys::domain::Domain;
 
 const LABEL: &[u8] = b"strongroom ekt v1";
 
-/// Each salt gives a key of its own, which is used once: the nonce need not vary.
+/// Each salt derives its own wrapping key, which encrypts only once, so the nonce can be constant.
 const NONCE: [u8; 12] = [0; 12];
 
-/// Wraps `material` under the domain's current epoch, with a fresh salt.
+/// Wraps `material` under the current domain key, with a fresh salt.
 pub(super) fn wrap(
     domain: &Domain,
     attributes: &Attributes<'_>,
@@ -34,7 +35,7 @@ pub(super) fn wrap(
     token
 }
 
-/// Opens `token`: its header, authentic from here on, and the key material.
+/// Decrypts `token`. Returns its header, which is now authenticated, and the key material.
 pub(super) fn unwrap<'a>(
     domain: &Domain,
     token: &'a [u8],

@@ -23,6 +23,7 @@ pub(super) fn close_others(channels: &[BorrowedFd<'_>]) -> bool {
 }
 
 fn close_range(first: u32, last: u32) -> bool {
-    // SAFETY: the process has just started and has one thread; it uses no descriptor but those kept.
+    // SAFETY: the process has just started and has one thread; it uses only the descriptors that
+    // `close_others` keeps.
     (unsafe { libc::syscall(libc::SYS_close_range, first, last, 0) }) == 0
 }

@@ -1,4 +1,5 @@
-//! Resource limits. The one on locked memory is raised earlier, with the arena.
+//! Resource limits. The limit on locked memory is not set here: it is raised earlier, before the
+//! arena is mapped.
 
 use rustix::process::{Resource, Rlimit};
 use strongroom_key_protocol::frame::CHANNELS_MAX;
@@ -6,10 +7,11 @@ use strongroom_key_protocol::frame::CHANNELS_MAX;
 use super::Contacts;
 use crate::serve::connections::CONNECTIONS_MAX;
 
-/// Enough for the channels, standard error, and one short-lived memory descriptor at a time. Low
-/// descriptor numbers are free, because all other descriptors were closed.
+/// Enough for the sockets to the service, standard error, and one short-lived descriptor of secret
+/// memory at a time. The limit applies to descriptor numbers, and low numbers are free, because all
+/// other descriptors were closed.
 const DESCRIPTORS_MAX: u64 = CHANNELS_MAX as u64 + 2;
-/// As above, plus the connections of applications and their epoll descriptor.
+/// [`DESCRIPTORS_MAX`], plus the connections of applications and their epoll descriptor.
 const DESCRIPTORS_WITH_APPLICATIONS_MAX: u64 = DESCRIPTORS_MAX + CONNECTIONS_MAX as u64 + 1;
 
 /// Sets RLIMIT_CORE to zero. Returns whether that succeeded.

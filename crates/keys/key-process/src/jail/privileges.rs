@@ -7,7 +7,8 @@ use rustix::thread::{CapabilitySet, CapabilitySets};
 
 use super::{Protection, Protections};
 
-/// The user and group that a key process started by root becomes: unused by distributions, and never the owner of a file.
+/// The user and group id to which a key process changes if root started it. Distributions do not
+/// use this id, and it never owns a file.
 const OWN_ID: u32 = 64646;
 
 /// Returns whether the process has several threads. Assumes so if /proc cannot be read.
@@ -38,7 +39,8 @@ pub(super) fn forbid_new_privileges() -> io::Result<()> {
 /// # Errors
 /// Fails if a capability remains, because it could undo the other restrictions.
 pub(super) fn drop_all(held: &mut Protections) -> io::Result<()> {
-    // First, because it needs CAP_SETPCAP.
+    // The bounding set comes first, because emptying it needs CAP_SETPCAP, which the next steps
+    // drop.
     held.set(Protection::EmptyBoundingSet, empty_bounding_set());
     held.set(Protection::OwnUser, become_own_user());
     drop_capabilities()?;
@@ -49,7 +51,8 @@ pub(super) fn drop_all(held: &mut Protections) -> io::Result<()> {
 fn empty_bounding_set() -> bool {
     (0..64).all(|capability| match bounding_set_has(capability) {
         1 => drop_from_bounding_set(capability),
-        // Zero: it is not there. Negative: the kernel has no such capability.
+        // Zero means that the set lacks the capability, and a negative result that the kernel has
+        // no such capability.
         _ => true,
     })
 }
@@ -84,7 +87,7 @@ fn drop_capabilities() -> io::Result<()> {
         permitted: CapabilitySet::empty(),
         inheritable: CapabilitySet::empty(),
     };
-    // The ambient set is a subset of the permitted one and goes with it.
+    // The ambient set is a subset of the permitted set, so this empties it too.
     rustix::thread::set_capabilities(None, none)?;
     let left = rustix::thread::capabilities(None)?;
     let all = left.effective | left.permitted | left.inheritable;

@@ -20,7 +20,7 @@ pub enum Protection {
     NoCore,
     /// The process cannot be traced by its own user. Mandatory.
     NotDumpable,
-    /// Only the channel and standard error are open.
+    /// Only the process's sockets and standard error are open.
     FewDescriptors,
     /// RLIMIT_NOFILE is small.
     DescriptorLimit,
@@ -43,7 +43,7 @@ pub enum Protection {
 }
 
 impl Protection {
-    /// All of them, in the order of their bits.
+    /// All protections, in the order of their bits.
     pub const ALL: [Self; 16] = [
         Self::SecretMemory,
         Self::NeverSwapped,

@@ -13,22 +13,25 @@ use super::Contacts;
 
 /// Calls that are allowed with any arguments.
 const UNRESTRICTED: &[c_long] = &[
-    // The channel. Not recvmsg and sendmsg: all they add is the passing of descriptors.
+    // For the sockets. recvmsg and sendmsg are not allowed, because they would only add the passing
+    // of descriptors.
     libc::SYS_read,
     libc::SYS_recvfrom,
     libc::SYS_write,
     // Closes the descriptor of scratch memory after mapping it.
     libc::SYS_close,
-    // Scratch memory: 64 MiB for Argon2id, too much to keep.
+    // Scratch memory is mapped and unmapped on demand, because 64 MiB for Argon2id is too much to
+    // keep.
     libc::SYS_memfd_secret,
     libc::SYS_munmap,
-    // The C library's own heap, for thread-local bookkeeping; ours is the arena.
+    // The C library grows its own heap for thread-local bookkeeping. All other allocations come
+    // from the arena.
     libc::SYS_brk,
     libc::SYS_getrandom,
-    // In most cases the vDSO answers without a call; not with every clock source.
+    // The vDSO usually answers without a system call, but not for every clock source.
     libc::SYS_clock_gettime,
     libc::SYS_sched_yield,
-    // abort() asks for both before it raises its signal.
+    // abort() calls getpid and gettid before it raises its signal.
     libc::SYS_getpid,
     libc::SYS_gettid,
     libc::SYS_rt_sigprocmask,
@@ -83,7 +86,7 @@ fn rules(contacts: Contacts) -> Result<BTreeMap<i64, Vec<SeccompRule>>, BackendE
     Ok(rules)
 }
 
-/// Protection bits without PROT_EXEC, so no new code.
+/// Allows only protection bits without PROT_EXEC, so that no new code can be mapped.
 fn not_executable() -> Result<SeccompRule, BackendError> {
     let executable = mask(libc::PROT_EXEC);
     SeccompRule::new(vec![word(2, SeccompCmpOp::MaskedEq(executable), 0)?])
@@ -105,13 +108,14 @@ fn advices() -> Result<Vec<SeccompRule>, BackendError> {
     .collect()
 }
 
-/// Shared futexes reach other processes, and cannot wait on secret memory anyhow.
+/// Allows only private futexes. A shared futex could reach other processes, and does not work in
+/// secret memory anyway.
 fn private_futex() -> Result<SeccompRule, BackendError> {
     let private = mask(libc::FUTEX_PRIVATE_FLAG);
     SeccompRule::new(vec![word(1, SeccompCmpOp::MaskedEq(private), private)?])
 }
 
-/// sendto without an address: the peer of the socketpair and no one else.
+/// Allows sendto only without an address, so that data goes only to the socket's connected peer.
 fn to_its_peer() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![SeccompCondition::new(
         4,
@@ -126,12 +130,13 @@ fn not_standard_error() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![word(0, SeccompCmpOp::Ne, 2)?])
 }
 
-/// The standard library asserts that a descriptor is open before it closes it.
+/// Allows only F_GETFD, with which the standard library asserts that a descriptor is open before it
+/// closes it.
 fn get_descriptor_flags() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![word(1, SeccompCmpOp::Eq, mask(libc::F_GETFD))?])
 }
 
-/// The signal of abort(), to this process only.
+/// Allows only SIGABRT to this process itself, which abort() sends.
 fn abort_itself() -> Result<SeccompRule, BackendError> {
     let own = u64::from(std::process::id());
     SeccompRule::new(vec![
@@ -148,7 +153,7 @@ fn word(
     SeccompCondition::new(argument, SeccompCmpArgLen::Dword, operator, value)
 }
 
-/// A flag or number of the C headers, which are `int` there and never negative.
+/// Converts a constant of the C headers, which is an `int` and never negative.
 fn mask(flag: libc::c_int) -> u64 {
     u64::from(flag.unsigned_abs())
 }

@@ -1,5 +1,5 @@
-//! A cache of unwrapped keys with a memory limit. A lookup must present the exact token from which
-//! the key was unwrapped.
+//! A cache of unwrapped keys with a memory limit. A lookup must present the exact token (the key's
+//! encrypted form) from which the key was unwrapped.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -16,17 +16,19 @@ pub trait Weigh {
     fn bytes(&self) -> usize;
 }
 
-/// More shards than lanes, so that lanes rarely contend.
+/// There are more shards than lanes (threads that serve sockets), so that lanes rarely contend.
 const SHARDS: usize = 32;
 
-/// A full cache admits one in this many small keys. Replacing an entry costs about as much as
-/// unwrapping such a key again, and a key that is used often still gets in soon.
+/// Once the cache is full, it admits only one in this many small keys. Replacing an entry costs
+/// about as much as unwrapping a small key again, so admitting them all would not pay. A key that
+/// is used often is offered often, and so still gets in soon.
 const SMALL_KEYS_PER_ADMISSION: usize = 32;
 
 /// Unwrapped keys by the salt of their token.
 pub struct KeyCache<K> {
     entries: Cache<[u8; SALT_LENGTH], Arc<Entry<K>>, Bytes<K>>,
-    /// The small keys that were offered since the cache was last empty.
+    /// The number of small keys (at most [`PLACE_BYTES`]) that were offered since the cache was
+    /// last empty.
     small_offered: AtomicUsize,
     /// The number of small keys that fill the cache.
     small_capacity: usize,
@@ -73,7 +75,7 @@ impl<K: Weigh> KeyCache<K> {
                 DefaultHashBuilder::default(),
                 DefaultLifecycle::default(),
             ),
-            // Every option that is required is given above.
+            // This cannot happen, because every required option is set above.
             Err(_) => std::process::abort(),
         };
         Self {

@@ -1,4 +1,5 @@
-//! A domain: the root key, and the ring of domain keys by epoch that wrap exported key tokens.
+//! A domain: the root key, and the *ring*, which is the set of domain keys. Each domain key is
+//! numbered by its *epoch*, and wraps *tokens*, the encrypted keys that the service stores.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::kdf;
 use strongroom_key_protocol::wire::{Malformed, Reader};
 
-/// The most epochs a ring may hold; rotation stops there until one is retired.
+/// The most epochs that a ring may hold. A full ring refuses rotation until an epoch is retired.
 pub const EPOCHS_MAX: usize = 64;
 
 const FIRST_EPOCH: u32 = 1;

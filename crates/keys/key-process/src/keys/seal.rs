@@ -1,5 +1,6 @@
-//! `hsm.seal`: the root key and the ring of domain keys, encrypted so that each of its slots opens
-//! them. Its layout is drawn in `docs/reference/formats.md`; this module never sees a file.
+//! `hsm.seal`: the root key and the ring (the set of domain keys), encrypted so that each of its
+//! slots opens them. Its layout is drawn in `docs/reference/formats.md`; this module never sees a
+//! file.
 //!
 //! A new seal has one slot and format 2. The first change of its slots converts it to format 3.
 
@@ -58,14 +59,14 @@ strongroom_key_protocol::numbers! {
     }
 }
 
-/// A parsed seal. It contains nothing that must be hidden from an attacker.
+/// A parsed seal. It contains no plaintext secret, so it need not be hidden from an attacker.
 pub struct Seal {
     format: Format,
     version: u64,
     domain: [u8; 16],
     /// Never empty.
     slots: Vec<Slot>,
-    /// Only before format 3.
+    /// The salt of the key that encrypts the ring. Only format 2 uses it.
     ring_salt: [u8; RING_SALT_LENGTH],
     /// The encrypted ring, or in format 3 the encrypted [`Contents`].
     body: Vec<u8>,
@@ -128,7 +129,8 @@ impl Seal {
         }
         let contents = match (self.format, next.format) {
             (_, Format::Slots) => next.open_with_any(keys)?,
-            // The holder of a removed slot knows the root key, which is enough to write format 2.
+            // Format 2 never follows format 3. A format 2 seal can be written with the root key
+            // alone, which the holder of a removed slot still knows.
             (Format::Slots, _) => return Err(Code::SealUnreadable),
             (_, _) => {
                 let root = Secret::new(*domain.root().expose());
@@ -154,7 +156,8 @@ impl Seal {
         self.version
     }
 
-    /// Describes the slots. `is_opened` receives the index of each.
+    /// Describes the slots. `is_opened` receives the index of each slot, and returns whether this
+    /// process has that slot's key.
     pub fn slots(&self, is_opened: impl Fn(usize) -> bool) -> Vec<SlotStatus> {
         let describe = |(index, slot): (usize, &Slot)| SlotStatus {
             info: slot.info(),

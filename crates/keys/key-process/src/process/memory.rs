@@ -1,5 +1,6 @@
 //! The memory of a key process: how much it requests, how much it needs, and how it reports the
-//! result. Under a low limit the arena is smaller; it is never unlocked.
+//! result. Under a low RLIMIT_MEMLOCK, the arena becomes smaller, but never uses memory that can be
+//! swapped.
 
 #[cfg(test)]
 mod tests;
@@ -13,8 +14,9 @@ use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, MemoryProtection, Sc
 /// The requested size of the arena; the kernel may grant less. Most of it caches unwrapped keys:
 /// 65,536 symmetric keys, as many as the service keeps records of, take 64 MiB.
 const ARENA_BYTES_WANTED: usize = 112 << 20;
-/// If the scratch memory for passphrases would leave less than this, the arena gets all lockable
-/// memory instead. Unwrapping every key again and again would be the greater cost.
+/// If locking the scratch memory for passphrases would leave the arena less than this, the arena
+/// gets all lockable memory instead. So small an arena would cache too few keys, and unwrapping
+/// them again and again is worse than scratch memory that can be swapped.
 const ARENA_BESIDE_SCRATCH_BYTES_MIN: usize = 8 << 20;
 
 /// Maps the arena, of at least `least` bytes, and the scratch memory for passphrases. Call it

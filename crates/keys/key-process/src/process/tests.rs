@@ -1,4 +1,5 @@
-//! What a key process makes of the memory that it gets, on kernels with small and with large pages.
+//! Tests how a key process divides its arena between threads and keys, on kernels with small and
+//! with large pages.
 
 use super::{LANES_MAX, ThreadPlan};
 

@@ -1,6 +1,6 @@
-//! The connections of applications to a key process that has its own listening socket. Any lane
-//! accepts connections, and any free lane serves the next readable one. Only one lane serves a
-//! connection at a time, so its messages stay in order.
+//! The connections of applications to a key process that has its own listening socket. Any lane (a
+//! thread that serves sockets) accepts connections, and any free lane serves the next readable
+//! connection. Only one lane serves a connection at a time, so its messages stay in order.
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -19,10 +19,11 @@ use strongroom_key_protocol::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
 
 use super::Ended;
 
-/// The most applications that are connected at once: the relay's 1,024, and the 128 that it may
-/// have replaced but not yet closed.
+/// The most applications that are connected at once. The service's relay, which forwards the
+/// connections of remote clients, allows 1,024. It may also have up to 128 connections that it has
+/// replaced but not yet closed.
 pub const CONNECTIONS_MAX: usize = 1024 + 128;
-/// An upper bound on descriptor numbers, since the kernel always assigns the lowest free one.
+/// An upper bound on descriptor numbers, since the kernel always assigns the lowest free number.
 const DESCRIPTORS_MAX: usize = CONNECTIONS_MAX + CHANNELS_MAX + 8;
 /// How long a lane polls before it sleeps: first the connection that it has just answered, then all
 /// connections. Applications often send their next request at once.
@@ -38,8 +39,9 @@ const SWEEP_INTERVAL: Timespec = Timespec {
     tv_sec: 1,
     tv_nsec: 0,
 };
-/// The most evictable connections that a sweep leaves open. The relay's connection limit is shared
-/// by several HSMs, so it can be reached before this process is full.
+/// The most evictable connections that the periodic sweep leaves open. Evicting only when this
+/// process is full is not enough: several HSMs share the relay's connection limit, so the relay can
+/// be full first.
 const EVICTABLE_MAX: usize = 256;
 /// The epoll token of the listener. A connection's token is its file descriptor.
 const LISTENER: u64 = u64::MAX;
@@ -80,11 +82,11 @@ impl Line {
 /// Whether a connection may stay open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It stays open.
+    /// The connection stays open.
     Active,
-    /// It is closed when others need its place.
+    /// The connection is closed when other connections need its place.
     Evictable,
-    /// It is closed.
+    /// The connection is to be closed.
     TimedOut,
 }
 
@@ -201,7 +203,8 @@ impl<G: Send + Sync> Connections<G> {
         match rustix::net::accept_with(self.listener, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK)
         {
             Ok(socket) => self.take_in(host, socket),
-            // Out of resources: the listener is rearmed only when a connection closes.
+            // Out of resources. Return without rearming the listener, which would report the same
+            // connection again at once. Closing any connection rearms it.
             Err(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM) => {
                 self.make_room(host);
                 return;
@@ -316,8 +319,8 @@ impl<G: Send + Sync> Connections<G> {
         place: &Place<G>,
         condition: impl FnOnce(Standing) -> bool,
     ) -> bool {
-        // A second reference means that a lane is serving the connection, and `hear` must never
-        // follow `part`.
+        // A second reference means that a lane is serving the connection. It must not be evicted
+        // then, because `Host::hear` must never be called after `Host::part`.
         let evicted = hold(place)
             .take_if(|held| Arc::strong_count(held) == 1 && condition(host.standing(&held.guest)));
         evicted.map(|held| self.close(host, held)).is_some()

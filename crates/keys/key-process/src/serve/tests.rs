@@ -1,5 +1,5 @@
-//! Who waits for whom: shown by what is answered while nobody runs the pool or the slow worker. The engine has no domain, so
-//! whoever carries out a command on a token refuses it at once.
+//! Tests which commands a lane delegates, by observing the replies while no thread runs the pool or the slow worker.
+//! The engine has no domain, so a command that uses a key fails at once on whichever thread runs it.
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
@@ -45,7 +45,7 @@ fn signature(scheme: SignatureScheme) -> Sign<'static> {
     }
 }
 
-/// The next message of replies, by their ids.
+/// Receives the next message, and returns the id and status of each reply in it.
 fn replies(socket: &OwnedFd) -> Vec<(u64, u16)> {
     let mut message = vec![0; MESSAGE_LENGTH_MAX];
     let (_, length) =

@@ -20,7 +20,8 @@ pub fn wipe_registers() {
     x86_64::wipe_sse();
 }
 
-/// Zeroes every vector register of the calling thread. Call it last before a lane blocks.
+/// Zeroes every vector register of the calling thread. Call it just before a lane (a thread that
+/// serves a socket) blocks.
 #[cfg(target_arch = "aarch64")]
 pub fn wipe_registers() {
     aarch64::wipe_vectors();
@@ -88,7 +89,7 @@ mod x86_64 {
         unsafe { asm!("vzeroall", clobber_abi("C"), options(nomem, nostack)) };
     }
 
-    /// xmm0 to xmm15, which every x86-64 processor has.
+    /// Zeroes xmm0 to xmm15, which every x86-64 processor has.
     pub(super) fn wipe_sse() {
         // SAFETY: the C calling convention preserves no vector register, so all are clobbered.
         unsafe {
@@ -120,7 +121,7 @@ mod x86_64 {
 mod aarch64 {
     use std::arch::asm;
 
-    /// v0 to v31; writing one clears the rest of its SVE register too.
+    /// Zeroes v0 to v31. Writing one of them also clears the rest of its SVE register.
     pub(super) fn wipe_vectors() {
         // SAFETY: every register written is declared as clobbered.
         unsafe {

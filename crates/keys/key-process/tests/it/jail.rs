@@ -67,7 +67,8 @@ fn the_filter_binds_threads_that_were_there_before_it() {
     assert_eq!(prisoner.end().0.signal(), Some(libc::SIGSYS));
 }
 
-/// What holds without the filter, by Landlock and the lack of privileges.
+/// Tests the first step of the sandbox: even without the seccomp filter, Landlock and the lack of
+/// privileges refuse these actions.
 #[test]
 fn confined_the_kernel_refuses_what_the_filter_would_not_see() {
     let mut cases = vec![

@@ -1,5 +1,5 @@
-//! What root reads of a key process' memory: nothing of the arena, of its stacks and of wiped
-//! registers. Each search has a control that it must find.
+//! Tests that root cannot read a key process's arena, stacks or wiped registers. Each search also
+//! looks for a control pattern that it must find.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -12,7 +12,8 @@ use crate::skip::skip;
 const SEED: u64 = 0x5eed_0001;
 const CHUNK_BYTES: usize = 4096;
 
-/// Where the child put the pattern of which seed; see examples/jailed.rs.
+/// Each place where the child puts a pattern, with the seed of that pattern; see
+/// examples/jailed.rs.
 const PLACES: [(&str, u64); 5] = [
     ("heap", SEED),
     ("stack", SEED + 1),
@@ -36,7 +37,7 @@ fn pattern(seed: u64) -> [u8; 32] {
 fn hold(source: &str) -> Prisoner {
     let mut prisoner = Prisoner::start("sealed", source, &format!("hold {SEED}"));
     assert_eq!(prisoner.hear(), "ready");
-    // Registers are in place when the threads block.
+    // Once the threads block, they have loaded or wiped their registers.
     while blocked_threads(prisoner.pid()) < 4 {
         std::thread::yield_now();
     }
@@ -56,12 +57,12 @@ fn found(memory: &[u8]) -> Vec<&'static str> {
     found_by_prefix(memory, 32)
 }
 
-/// The places of whose pattern the first `length` bytes are in `memory`.
+/// Returns the places for which `memory` contains the first `length` bytes of their pattern.
 fn found_by_prefix(memory: &[u8], length: usize) -> Vec<&'static str> {
     let found = |seed| {
         let pattern = pattern(seed);
         let prefix = &pattern[..length];
-        // A loop over the bytes takes seconds in an unoptimized build.
+        // Uses memmem, because a loop over the bytes takes seconds in an unoptimized build.
         // SAFETY: each pointer and its length come from one slice.
         let at = unsafe {
             libc::memmem(
@@ -131,7 +132,7 @@ fn read_process_vm(pid: u32) -> Vec<u8> {
     })
 }
 
-/// A core file by gdb's gcore, or nothing where gdb is not installed.
+/// Returns a core file that gdb's gcore made, or `None` if gdb is not installed.
 fn read_core(pid: u32, options: &[&str]) -> Option<Vec<u8>> {
     let folder = tempfile_folder(pid);
     let prefix = folder.join("core");
@@ -163,7 +164,7 @@ fn tempfile_folder(pid: u32) -> std::path::PathBuf {
     folder
 }
 
-/// Without root there is nothing to test: the kernel refuses already to list the mappings.
+/// Without root there is nothing to test, because the kernel refuses even to list the mappings.
 fn may_read_others() -> bool {
     let is_root = rustix::process::geteuid().is_root();
     if !is_root {
@@ -193,13 +194,15 @@ fn a_core_of_everything_shows_only_registers_that_were_not_wiped() {
     }
 }
 
-/// A core keeps the halves of a 32-byte register apart, so registers are searched for by halves.
+/// A core file stores the two halves of a 32-byte register separately, so this searches for the
+/// first half of each pattern.
 fn in_core(core: &[u8]) -> Vec<&'static str> {
     found_by_prefix(core, 16)
 }
 
-/// What is promised without memfd_secret is less, and the report says so: root reads the memory, also
-/// the stacks that the registers were loaded from, but a core file leaves it out.
+/// Without memfd_secret, the protection is weaker, as the status report says. Root can read the
+/// arena, including the stacks from which the registers were loaded, but a core file leaves the
+/// arena out.
 #[test]
 fn locked_memory_is_absent_from_cores_only() {
     if !may_read_others() {

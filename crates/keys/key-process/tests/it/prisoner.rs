@@ -33,7 +33,7 @@ impl Prisoner {
         self.child.id()
     }
 
-    /// What the child says next; empty when it is gone.
+    /// Returns the child's next output on the socket, or an empty string if the child has ended.
     pub(crate) fn hear(&mut self) -> String {
         let mut said = [0; 4096];
         let length = self.channel.as_mut().unwrap().read(&mut said).unwrap_or(0);
@@ -44,7 +44,8 @@ impl Prisoner {
         std::io::Write::write_all(self.channel.as_mut().unwrap(), text.as_bytes()).unwrap();
     }
 
-    /// Closes the socket, waits for the end, and answers it with what was on standard error.
+    /// Closes the socket, waits for the child to end, and returns its exit status and standard
+    /// error.
     pub(crate) fn end(&mut self) -> (ExitStatus, String) {
         drop(self.channel.take());
         let mut errors = String::new();
@@ -61,7 +62,8 @@ impl Drop for Prisoner {
     }
 }
 
-/// Some kernels charge secret memory to the real user, so root gives each test its own.
+/// Some kernels charge secret memory to the real user id. When run as root, each test therefore
+/// gives its child a different real user id.
 fn command() -> Command {
     if !rustix::process::geteuid().is_root() {
         return Command::new(program());

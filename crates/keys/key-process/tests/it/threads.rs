@@ -1,4 +1,5 @@
-//! What keeps a thread from starting, and what guards its stack, on kernels with small and with large pages.
+//! Tests when a thread cannot start, and that its stack has a guard page, on kernels with small and
+//! with large pages.
 
 use std::fs;
 use std::sync::mpsc;
@@ -8,7 +9,8 @@ use strongroom_key_process::threads::{SpawnError, spawn, thread_arena_bytes};
 
 const PAGES_BYTES: [usize; 3] = [4 << 10, 16 << 10, 64 << 10];
 
-/// A heap in an arena with such pages, or this kernel's if they are larger, and their size.
+/// Returns a heap whose arena has pages of `page_bytes`, or this kernel's pages if those are
+/// larger, and the resulting page size.
 fn heap_in_pages(page_bytes: usize) -> (Heap, usize) {
     let heap = Heap::new();
     let arena = Arena::ordinary(ARENA_BYTES_MIN)
@@ -39,7 +41,8 @@ fn threads_start_until_the_arena_is_full() {
     }
 }
 
-/// The mapping of this process that has `address`, and the one before it: begin, end and access of each.
+/// Returns the mapping of this process that contains `address`, and the preceding mapping: the
+/// start, end and permissions of each.
 fn mappings_at(address: usize) -> [(usize, usize, String); 2] {
     let maps = fs::read_to_string("/proc/self/maps").unwrap();
     let mappings: Vec<_> = maps

@@ -1,5 +1,6 @@
-//! A simulated kernel, so that tests cover both kinds of accounting on any machine and under any
-//! limit. Secret pages are inaccessible until they are obtained: a premature access ends the test.
+//! A simulated kernel, so that tests cover both kinds of [`Accounting`] on any machine and under
+//! any limit. Secret pages are inaccessible until [`Kernel::obtain`] has been called for them, so a
+//! premature access ends the test.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -119,7 +120,8 @@ unsafe impl Kernel for Simulated {
         if self.accounting == Some(Accounting::PerUser) && total > self.limit {
             return false;
         }
-        // The real implementation overwrites the first byte.
+        // The real `obtain` overwrites the page's first byte, so a second call would corrupt a page
+        // that is in use.
         assert!(state.obtained.insert(page.addr()), "obtained twice");
         let access = MprotectFlags::READ | MprotectFlags::WRITE;
         // SAFETY: the page belongs to a mapping from `map_secret`.

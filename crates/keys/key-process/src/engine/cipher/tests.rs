@@ -1,4 +1,4 @@
-//! What only somebody with the message key could forge.
+//! Tests with ciphertexts that only a holder of the message key could forge.
 
 use strongroom_base::{Random, hex};
 use strongroom_crypto::{Unauthentic, aead};
@@ -25,7 +25,7 @@ fn message_key() -> MessageKey {
     MessageKey::new(&[1; 32], b"key")
 }
 
-/// The ciphertext with another header, and the tag that GCM gives to that header.
+/// Returns a ciphertext that has `header`, and a GCM tag that is valid for that header.
 fn with_header(key: &MessageKey, header: &[u8]) -> Vec<u8> {
     let parts = Header::read(header).unwrap();
     let mut forged = header.to_vec();
@@ -39,11 +39,13 @@ fn with_header(key: &MessageKey, header: &[u8]) -> Vec<u8> {
     forged
 }
 
-/// Stored ciphertexts name their key by these. The values were computed with Python's `hmac`.
+/// Stored ciphertexts name their key by its material id, so the ids must never change. The expected
+/// values were computed with Python's `hmac`.
 #[test]
 fn material_ids_are_fixed_and_ciphertexts_use_them() {
     const PLAIN: &str = "e53e4441b8fe53ed35e44867f5a3501b76f80d5d836a595c692c8e11dbd5023c";
-    // Like the material of a transit key, it exceeds a block of SHA-256.
+    // The id of 90 bytes of material. Like the material of a transit key, that exceeds a block of
+    // SHA-256.
     const LONG: &str = "271ecb62255f04e780f32db1672cd41db5408c8b8c070fb99e55635556da8906";
     const HMAC: &str = "f73dda35973fbd291490c097d393d45653d3183980dd3bd89286df5539c93572";
     for (material, expected) in [(&[1; 32][..], PLAIN), (&[1; 90], LONG)] {
@@ -55,7 +57,8 @@ fn material_ids_are_fixed_and_ciphertexts_use_them() {
     assert_eq!(hex::encode(&id), HMAC);
 }
 
-/// The tag of GCM fits under more than one key; the commitment is what names the key that was meant.
+/// A GCM tag can be valid under more than one key, so only the commitment identifies the intended
+/// key.
 #[test]
 fn a_commitment_to_another_key_is_refused_though_the_tag_fits() {
     let key = message_key();

@@ -1,6 +1,6 @@
-//! The anchor commands. The store is compared with its anchor before any command on a token runs,
-//! and advanced with every commit. A store that does not match gets a statement only if an operator
-//! accepts it.
+//! The anchor commands. The store is compared with its anchor before any command that uses a key
+//! runs. After that, every commit obtains a *statement*: an authenticated record of the store's new
+//! state. A store that does not match its anchor gets a statement only if an operator accepts it.
 
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command as api;

@@ -1,5 +1,6 @@
-//! Signatures over the audit log. A compromised service would want to rewrite the log, so no other
-//! command uses these keys, and no checkpoint is signed for an earlier state than the last one.
+//! Signatures over the audit log. Two rules keep a compromised service from rewriting the log: no
+//! other command signs with the audit keys, and a checkpoint is signed only for a later position in
+//! the log than the last checkpoint.
 
 use strongroom_crypto::signature::{Hash, Input, RsaPadding};
 use strongroom_key_protocol::Code;

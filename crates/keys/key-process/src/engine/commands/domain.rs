@@ -1,5 +1,5 @@
-//! The lifecycle of the domain: initialization, unsealing, and changes to its ring of keys. No
-//! change takes effect before its seal is durable.
+//! The lifecycle of the domain: initialization, unsealing, and changes to its ring (the set of
+//! domain keys). No change takes effect before the new seal, the content of `hsm.seal`, is durable.
 
 use std::sync::Arc;
 
@@ -189,7 +189,8 @@ impl KeyEngine {
         self.open_successor(&self.life(), command.seal).map(drop)
     }
 
-    /// Returns `None` if `bytes` are the seal in use.
+    /// Decrypts `bytes` as a later version of the seal in use. Returns `None` if they are the seal
+    /// in use itself.
     fn open_successor(
         &self,
         life: &ControlState,

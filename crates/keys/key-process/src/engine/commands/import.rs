@@ -1,5 +1,6 @@
-//! Imports key material. It arrives encrypted to a wrapping key, whose token fixes the target key,
-//! the algorithm and the expiry. Every defect in the material returns the same error.
+//! Imports key material. The material arrives encrypted to a wrapping key. That key's token (its
+//! encrypted form, with authenticated attributes) fixes the target key, the algorithm and the
+//! expiry. Every defect in the material returns the same error.
 
 use strongroom_base::{Secret, UnixMillis};
 use strongroom_crypto::rsa_encryption::OaepHash;
@@ -54,7 +55,7 @@ impl KeyEngine {
     }
 
     /// Returns the wrapping key of `token`, if it was created for the key with `attributes` and has
-    /// not expired. It is used once, so it is not cached.
+    /// not expired. A wrapping key is used once, so it is not cached.
     fn wrapping_key(
         &self,
         domain: &Domain,

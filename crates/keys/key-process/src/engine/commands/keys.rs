@@ -36,7 +36,8 @@ impl KeyEngine {
 
     pub(in crate::engine) fn replicate(&self, command: api::Replicate<'_>) -> Outcome<api::Token> {
         self.wrap_again(command.token, |attributes| {
-            // A wrapping key is bound to its original placement.
+            // A wrapping key is valid only for imports in its original placement (its Region), so
+            // it cannot be replicated.
             if attributes.usage == Usage::Unwrap {
                 return Err(Code::UsageRefused);
             }
@@ -90,7 +91,8 @@ pub(super) fn of_new_key(attributes: Attributes<'_>, origin: Origin) -> Outcome<
     match attributes.usage {
         Usage::Unwrap | Usage::VerifyCode => Err(Code::UsageRefused),
         Usage::DeriveSigningKey if origin == Origin::Generated => Err(Code::UsageRefused),
-        // A private key that has existed outside this process proves nothing about the audit log.
+        // An audit key cannot be imported: if its private key has existed outside this process, its
+        // signatures prove nothing about the audit log.
         Usage::SignAudit if origin != Origin::Generated => Err(Code::UsageRefused),
         usage if Kind::of(attributes.spec).allows(usage) => Ok(attributes),
         _ => Err(Code::UsageRefused),

@@ -1,6 +1,6 @@
 //! Time-based one-time codes for MFA devices. A seed is revealed only when it is generated, and
-//! codes are verified against this process's own clock. The service stores the last accepted step,
-//! because this process has no disk.
+//! codes are verified against this process's own clock. The service stores the last accepted time
+//! step, because this process has no disk.
 
 use std::ops::RangeInclusive;
 
@@ -36,7 +36,8 @@ impl KeyEngine {
     ) -> Outcome<api::CountedCode> {
         let key = self.usable_key(command.token, Usage::VerifyCode)?;
         let codes = codes(&key)?;
-        // A compromised service must not be able to brute-force the codes of another day.
+        // The service supplies the device's clock drift. It is limited, because a compromised
+        // service could otherwise brute-force the codes of another day.
         if !(-api::STEPS_AHEAD_MAX..=api::STEPS_AHEAD_MAX).contains(&command.ahead) {
             return Err(Code::Malformed);
         }

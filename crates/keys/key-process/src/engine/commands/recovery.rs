@@ -10,9 +10,10 @@ use crate::keys::seal::Seal;
 use crate::proof::Subject;
 
 impl KeyEngine {
-    // INVARIANT: only the secret in the proof opens the old seal, never a slot key that this process
-    // remembers, and its ring opens only the tokens that the proof covers. Otherwise the service
-    // could undo RetireEpoch.
+    // INVARIANT: only the secret in the operator's proof opens the backup's seal, never a slot key
+    // that this process remembers. The domain keys in that seal decrypt only the keys that the
+    // proof covers. Otherwise the service could undo RetireEpoch: it could use an old seal to
+    // decrypt keys under a retired domain key.
     pub(in crate::engine) fn recover_keys(&self, command: RecoverKeys) -> Outcome<RecoveredKeys> {
         let RecoverKeys { keys, proof } = command;
         let (slot, backup) = self.with_memory(|memory| {

@@ -1,5 +1,5 @@
-//! Signing secrets, which are revealed only when they are generated, and the scoped signing keys
-//! that are derived from them.
+//! Signing secrets (secret access keys), which are revealed only when they are generated, and the
+//! scoped SigV4 signing keys that are derived from them.
 
 use strongroom_base::Secret;
 use strongroom_crypto::hmac::{HmacSha256, verify_sha1};

@@ -1,5 +1,6 @@
-//! Changes the slots of the seal, and verifies operators' secrets. Hashing a passphrase takes long,
-//! so it never happens under the lock that commits and Status need.
+//! Changes the slots of `hsm.seal`, and verifies the [proofs](crate::proof) with which operators
+//! show that they have a slot's secret. Hashing a passphrase is slow, so it never happens under the
+//! lock that commits and Status need.
 
 use std::sync::Arc;
 
@@ -15,9 +16,9 @@ use crate::engine::{KeyEngine, Outcome, Pending};
 use crate::keys::seal::{Seal, Unsealed, WorkingMemory};
 use crate::proof::Subject;
 
-/// A valid proof.
+/// The result of verifying a proof.
 pub(super) struct Authority {
-    /// The seal that it opened.
+    /// The seal that the proof's secret opened.
     seal: Arc<Seal>,
     pub(super) unsealed: Unsealed,
     pub(super) new_secret: Secret<Vec<u8>>,
@@ -40,8 +41,8 @@ impl KeyEngine {
         &self,
         command: api::ChangeSlots,
     ) -> Outcome<SlotsChanged> {
-        // Checked before the proof is spent, so that the service can abandon the pending change and
-        // retry.
+        // Checked before the proof's single-use challenge is spent, so that the service can abandon
+        // the pending change and retry with the same proof.
         if self.life().pending.is_some() {
             return Err(Code::ChangePending);
         }

@@ -40,7 +40,8 @@ impl KeyEngine {
         })
     }
 
-    /// Unwraps a usable symmetric key again, because the cache keeps only what it derived.
+    /// Returns the material of a usable symmetric key. The key is unwrapped again, because the
+    /// cache keeps only values that were derived from the material.
     fn symmetric_material(&self, wrapped: &[u8]) -> Outcome<Secret<Vec<u8>>> {
         self.usable_key(wrapped, Usage::EncryptDecrypt)?
             .symmetric()?;

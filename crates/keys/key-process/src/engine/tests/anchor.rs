@@ -1,4 +1,5 @@
-//! Statements and the comparison: what fits, what does not, and that no sequence is given twice.
+//! Tests of statements (authenticated positions of the store): which stores match their anchor, and
+//! that no sequence number is issued twice.
 
 use strongroom_base::hex;
 use strongroom_key_protocol::anchor::{Position, Statement};
@@ -8,7 +9,7 @@ use super::*;
 const ROOT: [u8; 32] = [0x52; 32];
 const OTHER: [u8; 32] = [0x53; 32];
 
-/// What lies in store and anchor file.
+/// The store's root and statement, and the two slots of the anchor file.
 #[derive(Clone, Default)]
 struct Disk {
     root: [u8; 32],
@@ -18,7 +19,8 @@ struct Disk {
 }
 
 impl Disk {
-    /// A store of `root`, at `store`; its anchor at `anchor`.
+    /// Creates a store with `root` and the statement `store`, whose anchor file holds the statement
+    /// `anchor`.
     fn new(root: [u8; 32], store: &[u8], anchor: &[u8]) -> Self {
         Self {
             root,
@@ -107,7 +109,8 @@ fn the_bytes_of_a_statement_do_not_change() {
 
 const STATEMENT_TAG: &str = "964f8f66304ab8101703f0d73676566260f4b90127103ea61bd71022f39254ae";
 
-/// Its name, the root of the rows, the store's statement and the anchor's, and how they go together.
+/// A case: its name, the root of the rows, the store's statement, the anchor's statement, and the
+/// expected result of the comparison.
 type Case<'c> = (&'c str, [u8; 32], &'c [u8], &'c [u8], Fit);
 
 #[test]
@@ -172,7 +175,7 @@ fn what_fits_and_what_does_not() {
         let expected = (*fit != Fit::Fits).then_some(Code::Unanchored);
         assert_eq!(answered.err(), expected, "{name}");
     }
-    // The newer slot counts, whichever it is.
+    // The newer statement in the anchor file counts, whichever slot holds it.
     for (first, second) in [(&s[2], &s[3]), (&s[3], &s[2])] {
         let mut disk = Disk::new(roots[2], &s[2], second);
         disk.first.clone_from(first);
@@ -230,10 +233,11 @@ fn no_sequence_is_given_twice_and_none_is_gone_back_to() {
     assert_eq!(next(2), Err(Code::AnchorRefused));
     assert_eq!(next(4), Err(Code::AnchorRefused));
     assert_eq!(next(3), Ok(4));
-    // The last was given up, twice.
+    // The commit that got the last statement was abandoned, twice, so the base stays 3.
     assert_eq!(next(3), Ok(5));
     assert_eq!(next(3), Ok(6));
-    // An answer that came late.
+    // The reply with sequence 5 arrived late, and the store committed it although 6 had been
+    // issued.
     assert_eq!(next(5), Ok(7));
     assert_eq!(next(3), Err(Code::AnchorRefused));
     assert_eq!(next(4), Err(Code::AnchorRefused));
@@ -241,7 +245,8 @@ fn no_sequence_is_given_twice_and_none_is_gone_back_to() {
     assert_eq!(next(u64::MAX), Err(Code::AnchorRefused));
 }
 
-/// Between two comparisons of one life the store cannot go back, even together with its anchor.
+/// Within one run of the key process, the store cannot go back between two comparisons, even
+/// together with its anchor.
 #[test]
 fn a_life_remembers() {
     let (seal, s) = history(3);
@@ -257,7 +262,9 @@ fn a_life_remembers() {
     assert_eq!(position(&advance(&engine, 3, ROOT).unwrap()).sequence, 4);
 }
 
-/// A sequence that another life gave to a commit that was never answered is not this one's.
+/// Two runs of the key process can issue the same sequence number, if the first run's commit was
+/// never acknowledged. A store with the first run's statement must not match an anchor with the
+/// second run's.
 #[test]
 fn two_statements_of_one_sequence_are_not_one() {
     let (seal, s) = history(3);
@@ -286,7 +293,7 @@ fn an_older_seal_does_not_fit() {
     assert_eq!(check(&unsealed(&change.seal), &disk), Fit::Fits);
     let put_back = unsealed(&old);
     assert_eq!(check(&put_back, &disk), Fit::SealBehind);
-    // What else does not fit is said first.
+    // A mismatch between the store and the anchor is reported in preference to an old seal.
     let behind = Disk::new(root, &s[1], &next);
     assert_eq!(check(&put_back, &behind), Fit::StoreBehind);
     accept(&put_back, &disk, 2).unwrap();
@@ -309,7 +316,7 @@ fn a_mismatch_can_be_accepted_where_it_is() {
         seal: 1,
     };
     assert_eq!(position(&accepted), expected);
-    // It is nothing before both have it.
+    // The acceptance has no effect until both the store and the anchor hold its statement.
     assert_eq!(advance(&engine, 4, ROOT), Err(Code::Unanchored));
     let half = Disk::new(old.root, &accepted, &s[3]);
     assert_eq!(check(&engine, &half), Fit::StoreBehind);
@@ -318,7 +325,7 @@ fn a_mismatch_can_be_accepted_where_it_is() {
     assert_eq!(accept(&engine, &both, 4), Err(Code::AnchorRefused));
     let next = advance(&engine, 4, ROOT).unwrap();
     assert_eq!((position(&next).epoch, position(&next).sequence), (1, 5));
-    // The life before does not come back, however far it was.
+    // A store from before the acceptance never matches again, whatever its sequence number.
     let before = Disk::new(position(&s[3]).root, &s[3], &next);
     assert_eq!(check(&unsealed(&seal), &before), Fit::StoreBehind);
 }

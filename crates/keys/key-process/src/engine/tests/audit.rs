@@ -1,4 +1,5 @@
-//! Signatures over the audit log: what they say, and that none goes back.
+//! Tests of signatures over the audit log: what they cover, and that no checkpoint is signed for an
+//! earlier position.
 
 use strongroom_crypto::signature::{Hash, Input, RsaPadding, Scheme, verify};
 use strongroom_key_protocol::checkpoint::Checkpoint;
@@ -56,10 +57,10 @@ fn no_checkpoint_of_a_life_goes_back() {
         (&token, WRITER, 5, refused),
         (&token, WRITER, 4, refused),
         (&token, WRITER, 0, refused),
-        // Another log has its own position, and does not reset this one.
+        // Another log has its own position, and does not reset the position of the first log.
         (&token, [9; 16], 2, None),
         (&token, [9; 16], 2, refused),
-        // The position is that of the process, not of a key.
+        // The process tracks a log's position regardless of the key that signs.
         (&other, WRITER, 5, refused),
         (&other, WRITER, 6, None),
         (&token, WRITER, 6, refused),

@@ -1,4 +1,5 @@
-//! Every spec with every usage it has, through the commands alone, checked with public keys.
+//! Tests every key spec with each of its usages. The keys are used only through commands, and the
+//! results are checked with their public keys.
 
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::ml_kem::MlKemKeyPair;
@@ -670,7 +671,8 @@ fn keys_of_every_spec_stay_themselves_however_they_are_wrapped() {
     }
 }
 
-/// What stands for the material: the public key, or a code, or a message that only it opens.
+/// Returns a value that identifies the key's material: its public key, a MAC, or the material id in
+/// a ciphertext.
 fn material_of(engine: &KeyEngine, token: &[u8]) -> Vec<u8> {
     let header = TokenHeader::read(token).unwrap();
     match header.attributes.usage {

@@ -1,4 +1,4 @@
-//! Material from outside, wrapped here as a caller wraps it.
+//! Tests of importing key material, which the tests wrap as a client would.
 
 use strongroom_crypto::key_wrap;
 use strongroom_crypto::ml_kem::{MlKemKeyPair, MlKemSize};
@@ -84,7 +84,8 @@ fn id(spec: Spec, material: &[u8]) -> MaterialId {
     crate::engine::material::material_id(spec, material, identity)
 }
 
-/// What HMAC-SHA-256 takes for the same key: a long one, and its hash with zeros behind it.
+/// HMAC-SHA-256 treats a long key, and that key's hash padded with zeros, as the same key. As key
+/// material, the two must still get different identifiers.
 #[test]
 fn hmac_keys_that_a_hash_would_take_for_one_have_identifiers_of_their_own() {
     let long = [7; 100];
@@ -132,7 +133,8 @@ fn an_rsa_key_with_a_factor_that_is_no_prime_does_not_come_in() {
     }
 }
 
-/// Material of every kind that comes in: spec, usage, what is wrapped, and what the token then holds.
+/// Returns material of every importable kind: its spec, its usage, the bytes to import, and the
+/// canonical bytes that the key process then keeps.
 fn materials() -> Vec<(Spec, Usage, Vec<u8>, Vec<u8>)> {
     let ec = |curve| EcKeyPair::generate(curve).to_pkcs8().expose().clone();
     let rsa = RsaKeyPair::generate(RsaKeySize::Rsa2048);
@@ -215,7 +217,7 @@ fn every_scheme_brings_in_every_spec_it_has_room_for() {
             assert_eq!(made.material_id, id(*spec, held), "{scheme:?} {spec:?}");
             let header = TokenHeader::read(&made.token).unwrap();
             assert_eq!(header.attributes, attributes);
-            // It is loaded: only a key that holds together tells its public half.
+            // GetPublicKey parses the stored material, so it shows that the imported key is valid.
             let public = call(&engine, &GetPublicKey { token: &made.token }).err();
             let is_secret = is_secret(*spec);
             assert_eq!(public, is_secret.then_some(Code::UsageRefused));

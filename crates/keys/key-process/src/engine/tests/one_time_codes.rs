@@ -1,10 +1,10 @@
-//! Seeds and codes of devices for a second factor. The clock of these tests stands still.
+//! Tests of the seeds and one-time codes of MFA devices. The clock of these tests is frozen.
 
 use strongroom_crypto::one_time_codes::OneTimeCodes;
 
 use super::*;
 
-/// The step in which the clock stands.
+/// The 30-second time step of the frozen clock.
 const NOW: i64 = 1_795_348_800 / 30;
 
 fn new_seed(engine: &KeyEngine) -> NewSecret {
@@ -16,7 +16,7 @@ fn step(ahead: i64) -> u64 {
     u64::try_from(NOW + ahead).unwrap()
 }
 
-/// The code that a device shows so many steps from now.
+/// Returns the code that the device shows `ahead` time steps from now.
 fn shown(seed: &NewSecret, ahead: i64) -> Vec<u8> {
     let code = OneTimeCodes::new(seed.secret.expose()).at(step(ahead));
     code.expose().to_vec()

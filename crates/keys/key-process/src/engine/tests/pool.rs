@@ -1,4 +1,5 @@
-//! Spare RSA key pairs: made only when RSA was asked for, taken at once, each once.
+//! Tests of spare RSA key pairs: they are generated only after RSA was requested, they answer a
+//! request without delay, and each is handed out once.
 
 use strongroom_crypto::signature::RsaKeySize;
 use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};

@@ -1,4 +1,5 @@
-//! Plaintexts for the holder of a key: nothing in the clear, and the holder opens what there is.
+//! Tests of commands with a recipient's public key: the reply contains no plaintext, and the recipient's private key
+//! opens it.
 
 use strongroom_crypto::rsa_encryption::{OaepHash, RsaDecryptingKey};
 use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeySize};
@@ -6,11 +7,11 @@ use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeySize};
 use super::every_key::{generate, public};
 use super::*;
 
-/// Opens the message key of an EnvelopedData (RFC 5652 §6.1) and checks that its content is as long as
-/// that of `plaintext_bytes` padded (§6.3).
+/// Decrypts the content key of an EnvelopedData (RFC 5652 §6.1), and checks that the envelope has room for
+/// `plaintext_bytes` of content with its padding (§6.3).
 fn check_envelope(envelope: &[u8], holder: &RsaDecryptingKey, plaintext_bytes: usize) {
     let padded = plaintext_bytes / 16 * 16 + 16;
-    // The elements around the content end with it.
+    // The content is followed only by the end-of-contents markers of the five elements that enclose it.
     let envelope = envelope.strip_suffix(&[0; 10]).unwrap();
     let (_, content) = envelope.split_at(envelope.len() - padded);
     assert_eq!(content.len(), padded);

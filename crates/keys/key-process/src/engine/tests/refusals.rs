@@ -1,4 +1,5 @@
-//! Every command that uses a key, with every kind of key in every state: what does not fit is refused.
+//! Runs every command that uses a key with every kind of key, in every state. A key with the wrong
+//! spec, usage or state must be refused.
 
 use strongroom_key_protocol::scheme::{SignatureInput, SignatureScheme};
 
@@ -366,7 +367,7 @@ fn keys(engine: &KeyEngine) -> Vec<(Spec, Usage, Vec<u8>)> {
     keys
 }
 
-/// Specs that a command takes alike.
+/// Returns whether every command treats the two specs alike.
 fn alike(one: Spec, other: Spec) -> bool {
     let class = |spec| match spec {
         Spec::Hmac224 | Spec::Hmac256 | Spec::Hmac384 | Spec::Hmac512 => Spec::Hmac256,

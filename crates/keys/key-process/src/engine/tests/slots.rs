@@ -70,7 +70,8 @@ impl Server {
         self.confirm(changed.pending);
     }
 
-    /// Adds a slot on the authority of `initial`, and returns what opens it.
+    /// Adds a slot, authorized by the shares of `initial`, and returns the secrets that open the
+    /// new slot.
     fn add(&mut self, name: &str, kind: SealKind) -> Keys {
         let recipient = Recipient::generate();
         let secret = match kind {
@@ -88,7 +89,7 @@ impl Server {
         }
     }
 
-    /// Replaces `initial` with the shares `second`, and returns those.
+    /// Replaces the slot `initial` with a new slot `second`, and returns the shares of `second`.
     fn replace_initial(&mut self) -> Keys {
         let second = self.add("second", SealKind::Shares);
         self.apply(&SlotChange::MarkTested("second".into()), &second);

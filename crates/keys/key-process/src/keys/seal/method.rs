@@ -55,18 +55,19 @@ pub(super) enum Method {
         costs: Argon2Costs,
         salt: [u8; 16],
     },
-    /// The digests identify valid shares. They are safe to store, because a share has 256 random
-    /// bits.
+    /// The digests identify valid shares. The digests are safe to store, because a share has 256
+    /// random bits.
     Shares {
         threshold: u8,
         digests: List<[u8; 32]>,
     },
-    /// The key process does not interpret what a device stores.
+    /// This variant and `Pkcs11` hold the slot's secret as the device encrypted it. The key process
+    /// does not interpret those bytes.
     Tpm(Vec<u8>),
     Pkcs11(Vec<u8>),
 }
 
-/// A key derived from a slot's secret. Every other key of the slot comes from it.
+/// A key derived from a slot's secret. Every other key of the slot is derived from this key.
 pub(super) type KeyEncryptionKey = Secret<[u8; 32]>;
 
 impl Method {

@@ -1,4 +1,5 @@
-//! Format 2: the root key under the secret of the only slot, the ring under the root key.
+//! Format 2 of `hsm.seal`. The secret of the only slot encrypts the root key, and the root key
+//! encrypts the ring of domain keys.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
@@ -11,8 +12,9 @@ use super::{Format, NONCE_LENGTH, Plan, Seal, Shares, Slot, SlotKey, WorkingMemo
 use crate::keys::domain::Domain;
 
 pub(super) const RING_SALT_LENGTH: usize = 24;
-/// The format number in the root key's associated data. It cannot change: stored root keys are bound
-/// to it, and the key to encrypt them again is not kept.
+/// The format number in the root key's associated data. It cannot follow the seal's format: stored
+/// root keys are bound to this number, and the process does not keep the slot's key-encryption key,
+/// which it would need to encrypt them again.
 const ROOT_FORMAT: u16 = 1;
 /// The name of the slot, which this format does not store.
 const SLOT_NAME: &str = "initial";
@@ -106,7 +108,8 @@ impl Seal {
         Method::KeyFile.derive_key(&self.domain, key_file, &mut super::NoMemory)
     }
 
-    /// Everything that stays the same when the ring changes.
+    /// Returns the bytes that stay the same when the ring changes. They are the root key's
+    /// associated data.
     fn head_bytes(&self, format: u16) -> Vec<u8> {
         let mut out = self.header(format);
         for slot in &self.slots {
@@ -145,7 +148,8 @@ impl Seal {
     }
 }
 
-/// The slot counts as tested, since no change is possible before it has unsealed the domain.
+/// Returns the slot of a format 2 seal. It counts as tested, which means that its secret is known
+/// to work, because the slots cannot be changed before this slot has opened the seal.
 fn only_slot(method: Method, root_box: Vec<u8>) -> Slot {
     Slot {
         name: SLOT_NAME.to_owned(),

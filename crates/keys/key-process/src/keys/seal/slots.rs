@@ -1,6 +1,7 @@
-//! Format 3. Every version has a new random seal key, encrypted to the X25519 public key of each
-//! slot, so a change needs no slot's secret and a removed slot opens no later version. The seal key
-//! encrypts the root key, those public keys and the ring. See `docs/design/slots.md`.
+//! Format 3 of `hsm.seal`. Every version has a new random *seal key*, which is encrypted to the
+//! X25519 public key of each slot. So a change needs no slot's secret, and a removed slot opens no
+//! later version. The seal key encrypts the root key, the slots' public keys and the ring of domain
+//! keys. See `docs/design/slots.md`.
 
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::exchange::{PUBLIC_BYTES, Recipient, seal_to};
@@ -17,7 +18,7 @@ use super::{Contents, Format, NONCE_LENGTH, Plan, Seal, Shares, Slot, WorkingMem
 use crate::keys::domain::{Domain, random_key};
 
 const PURPOSE_SEAL_KEY: &[u8] = b"strongroom seal key v1";
-/// Each seal key encrypts one message.
+/// Each seal key encrypts only one message, so the nonce can be constant.
 const NONCE: [u8; NONCE_LENGTH] = [0; NONCE_LENGTH];
 
 /// The public key of a slot. It never leaves the key process: anyone who knew it could write a seal
@@ -81,7 +82,8 @@ impl Seal {
             method,
             key_box: Vec::new(),
         };
-        // The comparison refuses fields that this kind of slot would ignore.
+        // A slot drops the fields that its kind does not use. Comparing its description with `info`
+        // therefore rejects a request that sets such a field.
         if !slot.is_valid() || slot.info() != info {
             return Err(Code::Malformed);
         }
@@ -111,7 +113,8 @@ impl Seal {
         self.next_with_slots(slots, contents, random)
     }
 
-    /// Returns the next version, in which the slot `name` is marked as tested.
+    /// Returns the next version, in which the slot `name` is marked as tested: an operator has
+    /// shown that its secret works.
     ///
     /// # Errors
     /// [`Code::DevelopmentSeal`].
@@ -174,10 +177,11 @@ impl Seal {
         Ok(next)
     }
 
-    /// Returns `None` if `key` is not the key of `slot`.
+    /// Decrypts the seal's contents through `slot`. Returns `None` if `key` is not the key of
+    /// `slot`.
     ///
     /// # Errors
-    /// [`Code::SealUnreadable`] if it is, but another part of the seal was altered.
+    /// [`Code::SealUnreadable`] if `key` fits, but another part of the seal was altered.
     pub(super) fn open_slot(&self, slot: &Slot, key: &SlotKey) -> Result<Option<Contents>, Code> {
         let Ok(seal_key) = key.0.open(PURPOSE_SEAL_KEY, &slot.key_box) else {
             return Ok(None);
@@ -241,7 +245,7 @@ impl Seal {
 }
 
 impl Slot {
-    /// Returns whether operators are known to be able to open it on any machine.
+    /// Returns whether operators are known to be able to open this slot on any machine.
     fn can_recover(&self) -> bool {
         self.is_tested && !self.method.kind().is_hardware()
     }
@@ -250,7 +254,8 @@ impl Slot {
         self.method.kind() == SealKind::KeyFile
     }
 
-    /// Names reach terminals before the seal is authenticated.
+    /// Returns whether the slot is well formed. Control characters are refused, because the names
+    /// of the slot and its node are shown on terminals before the seal is authenticated.
     fn is_valid(&self) -> bool {
         is_valid_name(&self.name)
             && self.node.len() <= NODE_LENGTH_MAX

@@ -1,4 +1,5 @@
-//! What too few operators can do together.
+//! Tests of the seal's strength: too few shares open nothing, and guessing a passphrase is
+//! expensive. One more test covers the largest ring of domain keys.
 
 use std::num::NonZeroU8;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -13,7 +14,7 @@ use crate::share::UnsealShare;
 
 const THRESHOLD: u8 = 3;
 
-/// Every draw is another.
+/// Deterministic randomness from a counter, so that consecutive draws differ.
 struct Counting(AtomicU8);
 
 impl Random for Counting {
@@ -33,7 +34,8 @@ fn points(texts: &[Secret<Vec<u8>>]) -> Vec<Share> {
         .collect()
 }
 
-/// They need not ask the key process: `hsm.seal` may be known to them, and they combine their shares themselves.
+/// Operators who have `hsm.seal` can combine their shares without the key process. So the test
+/// bypasses its count of shares, and tries the combined secret directly.
 #[test]
 fn one_share_less_than_the_threshold_opens_nothing() {
     let random = Counting(AtomicU8::new(0));
@@ -54,7 +56,7 @@ fn one_share_less_than_the_threshold_opens_nothing() {
     }
 }
 
-/// Memory that is only asked for.
+/// Working memory that records the requested size, and lends nothing.
 struct Asked(Option<u32>);
 
 impl WorkingMemory for Asked {
@@ -66,7 +68,7 @@ impl WorkingMemory for Asked {
     fn give_back(&mut self) {}
 }
 
-/// RFC 9106 §4: 64 MiB for whoever guesses, too.
+/// Each attempt needs 64 MiB (RFC 9106 §4), and so does each guess of an attacker.
 #[test]
 fn a_passphrase_costs_64_mib() {
     let random = Counting(AtomicU8::new(0));

@@ -66,7 +66,8 @@ impl Seal {
         self.offer(&slots, secret.expose(), shares, memory)
     }
 
-    /// Opens one of the slots whose name and kind `is_accepted`, with `secrets` alone.
+    /// Opens one of the slots whose name and kind `is_accepted` accepts. It uses only `secrets`,
+    /// and no shares that were collected earlier.
     ///
     /// # Errors
     /// [`Code::SecretWrong`], [`Code::TooFewShares`], and those of [`Seal::unseal`].

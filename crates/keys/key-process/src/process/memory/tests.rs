@@ -1,5 +1,5 @@
-//! The memory of a key process under both kinds of accounting, with and without privileges, while
-//! other processes take secret memory.
+//! The memory of a key process on kernels that limit secret memory per process and per user, with
+//! and without privileges, while other processes take secret memory.
 
 use std::alloc::Layout;
 

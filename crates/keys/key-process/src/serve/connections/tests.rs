@@ -14,7 +14,8 @@ use strongroom_base::Instant;
 
 use super::{Connections, EVICTABLE_MAX, Host, HungUp, IN_A_ROW_MAX, Line, Standing};
 
-/// Repeats each message twice. A client's last message sets its standing.
+/// A host that replies with each message repeated twice. A client's last message sets its
+/// [`Standing`].
 struct Echo {
     address: SocketAddrUnix,
     free: AtomicUsize,
@@ -107,7 +108,7 @@ fn one_lane_hears_everybody_however_much_one_says() {
             assert!(echoes(&client, &number.to_be_bytes()));
         }
     };
-    // Alone, the lane stays with it; beside others it does not.
+    // The lane keeps polling a lone client, but must switch between clients when there are several.
     talk();
     std::thread::scope(|scope| {
         for _ in 0..3 {

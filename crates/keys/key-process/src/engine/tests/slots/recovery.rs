@@ -106,7 +106,7 @@ fn a_proof_recovers_no_other_key() {
 #[test]
 fn keys_of_another_domain_are_refused() {
     let server = Server::new();
-    // With the same seed, it would generate the same domain.
+    // The counter starts elsewhere, because the same random values would generate the same domain.
     let foreign = Server::with_engine(KeyEngine::new(Setup {
         random: Arc::new(Counting(Mutex::new(1_000_000))),
         ..setup(Some(1))
