@@ -51,16 +51,18 @@ impl Actions {
     pub const ALL: Self = Self((1 << (USE.len() + GRANTS.len() + CHANGES.len())) - 1);
     pub const USE: Self = Self((1 << USE.len()) - 1);
     pub const ADMINISTRATION: Self = Self(Self::ALL.0 - Self::USE.0);
-    /// The only administration that other accounts can do.
+    /// The grant actions, which are the only administrative actions that other accounts can
+    /// perform.
     pub const GRANTS: Self = Self(((1 << GRANTS.len()) - 1) << USE.len());
 
-    /// Returns all administration, and the uses that `key` supports on any port.
+    /// Returns all administrative actions, and the uses that `key` supports through either the KMS
+    /// API or the Vault API.
     pub fn of_key(key: &KeyRecord) -> Self {
         let has_macs = crate::transit::derives_macs(key);
         Self::in_kms_api(key) | Self::USE.filter(|action| has_macs && action.ends_with("Mac"))
     }
 
-    /// As [`Self::of_key`], without the uses that only the Vault port offers.
+    /// As [`Self::of_key`], without the uses that only the Vault API offers.
     pub fn in_kms_api(key: &KeyRecord) -> Self {
         let uses = Self::USE.filter(|action| match action {
             // No policy allows signing with the key of a certificate authority.
@@ -75,7 +77,8 @@ impl Actions {
         uses | Self::ADMINISTRATION
     }
 
-    /// Returns the set of one action, which is empty if that neither uses nor administers a key.
+    /// Returns the set that holds the action `name`. It is empty if that action neither uses nor
+    /// administers a key.
     pub fn named(name: &str) -> Self {
         Self::ALL.filter(|action| action.eq_ignore_ascii_case(name))
     }
@@ -102,7 +105,8 @@ impl Actions {
             .fold(Self::default(), |kept, (action, _)| kept | action)
     }
 
-    /// Returns a text such as "Encrypt, and conditionally Decrypt". The set `all` is abbreviated.
+    /// Returns a text such as "Encrypt, and conditionally Decrypt". A list of several actions that
+    /// equals `all` is written as "all".
     pub fn describe(self, conditional: Self, all: Self) -> String {
         let list = |actions: Self| match actions == all && all.0.count_ones() > 1 {
             true => "all".to_owned(),

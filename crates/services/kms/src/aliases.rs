@@ -88,7 +88,8 @@ fn require_likeness(old: &Key, new: &Key) -> Result<(), Failure> {
     ))
 }
 
-/// KMS API, CreateAlias. It can also take over the alias of a deleted transit key.
+/// KMS API, CreateAlias. It can also take over the alias of a key that Vault clients see as
+/// deleted; see [`transit::is_deleted`].
 pub(super) struct CreateAlias;
 
 impl Operation for CreateAlias {
@@ -180,7 +181,8 @@ impl Operation for UpdateAlias {
     fn targets(input: &UpdateAliasRequest) -> Vec<Target<'_>> {
         let name = input.alias_name.as_str();
         let alias = match is_of_aws(&input.alias_name) {
-            // The call will be refused whatever the alias points to, and it may not exist yet.
+            // `run` refuses this name whatever the alias points to. The alias may not exist yet, so
+            // it is authorized as a new alias, which needs no lookup.
             true => Target::NewAlias { name },
             false => Target::Alias { name },
         };
@@ -202,8 +204,8 @@ impl Operation for UpdateAlias {
             record.target = new.name.id.clone();
             note_new_target(request.core(), name, Some(&old.name));
             changes = changes
-                // Authorization can depend on a key's aliases, so losing one also changes its
-                // version.
+                // Authorization can depend on a key's aliases, so the key that loses the alias gets
+                // a new version too.
                 .put_key(Expect::At(old.version), &old.record)
                 .delete_key_alias(&old.name, &name.name)
                 .put_key_alias(&new.name, &name.name);
@@ -239,7 +241,8 @@ impl Operation for DeleteAlias {
     async fn run(request: Authorized<'_, Self>) -> Result<NoOutput, Failure> {
         let (name, alias, key) = request.alias()?;
         let changes = Changes::default()
-            // Authorization can depend on a key's aliases, so losing one changes its version.
+            // Authorization can depend on a key's aliases, so the key that loses the alias gets a
+            // new version.
             .put_key(Expect::At(key.version), &key.record)
             .delete_alias(name, alias.version)
             .delete_key_alias(&key.name, &name.name);

@@ -11,7 +11,7 @@ use super::key_stores::{self, StoreKey};
 
 /// The backend that encrypts and decrypts for a key.
 pub(super) enum Cipher<'k> {
-    /// The key process, with this token.
+    /// The key process, with the key's token: its material, encrypted under a domain key.
     Token(&'k [u8]),
     Store(StoreKey<'k>),
 }

@@ -37,9 +37,10 @@ pub(super) fn check_context(context: Option<&EncryptionContextType>) -> Result<(
     }
 }
 
-/// Checks the encryption context for decrypting `ciphertext`. Stored ciphertexts may have a context
-/// with empty values and must still decrypt, so a ciphertext in our format is tried before
-/// [`unopened`] refuses its context.
+/// Checks the encryption context for decrypting `ciphertext`. A ciphertext that clients have stored
+/// may have a context with empty values, and must still decrypt. So if `ciphertext` is in our
+/// format, empty values pass this check, and [`unopened`] refuses them only if the decryption
+/// fails.
 pub(super) fn check_context_of(
     ciphertext: &[u8],
     context: Option<&EncryptionContextType>,
@@ -105,8 +106,9 @@ pub(super) fn usable_key<'r, O: Operation>(
     Ok(key)
 }
 
-/// Returns the material that `key` works with unless a ciphertext names another, and notes it for
-/// the audit record. Refuses a retired version.
+/// Returns the ID and the token (encrypted form) of the material that `key` uses unless a
+/// ciphertext names another, and notes the material for the audit record. Refuses a retired
+/// version: one below the key's `min_decryption_version`.
 pub(super) fn material_in_use<'k, O: Operation>(
     request: &Authorized<'_, O>,
     key: &'k Key,

@@ -32,8 +32,9 @@ structure! {
     }
 }
 
-/// Applies a data key to an encoded [`command::AesMessage`]. There is no output if its tag or padding
-/// is wrong, or the key has another length. Without a message, the output is the key's SHA-256.
+/// Applies a data key to an encoded [`command::AesMessage`]. There is no output if the message's
+/// tag or padding is wrong, or if the data key's length differs from the length that the message
+/// states. Without a message, the output is the data key's SHA-256.
 pub struct UseDataKey;
 
 impl Operation for UseDataKey {

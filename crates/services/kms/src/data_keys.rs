@@ -254,7 +254,8 @@ impl<'k> Sealing<'k> {
         })
     }
 
-    /// Returns the token for a data key pair, which keys in custom key stores cannot generate.
+    /// Returns the key's token (its encrypted material), with which the key process generates a
+    /// data key pair. Refuses a key in a custom key store, which cannot generate pairs.
     fn token(&self) -> Result<&'k [u8], Failure> {
         key_stores::require_none(self.key)?;
         Ok(self.key.material_in_use()?.1)

@@ -1,4 +1,5 @@
-//! Scheduling and cancelling the deletion of keys. The deletion itself is in `timers`.
+//! Scheduling and cancelling the deletion of keys. The core's `timers` module performs the deletion
+//! itself.
 
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::kms::{
@@ -100,7 +101,8 @@ impl Operation for CancelKeyDeletion {
     async fn run(request: Authorized<'_, Self>) -> Result<CancelKeyDeletionResponse, Failure> {
         let (core, key) = (request.core(), request.key()?);
         if is_being_deleted(core, key) {
-            // Some of its grants and aliases may be gone.
+            // The deletion cannot be cancelled any more, because some of the key's grants and
+            // aliases may already be gone.
             let text = text::key_not_found(&key.arn);
             return Err(refuse_with(KmsException::NotFound, text));
         }
@@ -122,8 +124,8 @@ impl Operation for CancelKeyDeletion {
     }
 }
 
-/// Returns whether the deletion of `key` has begun. The deletion date cannot decide this, because a
-/// key that its account still needs is kept beyond that date.
+/// Returns whether the deletion of `key` has begun. A past deletion date does not show that,
+/// because a key that its account still needs is kept beyond that date.
 fn is_being_deleted(core: &Core, key: &Key) -> bool {
     !core.records.timers.is_incomplete() && key.record.deletion == Some(Millis::DELETION_BEGUN)
 }

@@ -1,5 +1,5 @@
 //! Finds the grants and replicas that depend on a key. Neither is data encrypted under that key, so
-//! neither counts as a live dependent.
+//! neither counts as a *live* dependent, which would postpone the key's deletion.
 
 use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::access::grants::id_text;

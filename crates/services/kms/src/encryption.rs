@@ -232,7 +232,8 @@ async fn moved(
     };
     let made = request.core().key_process.call(&command).await;
     let made = made.map_err(|error| match error {
-        // Only the key process sees how long the plaintext is.
+        // The plaintext is too long for the destination key. That could not be checked earlier,
+        // because only the key process sees the plaintext.
         CallError::Refused(Code::InputRefused) => to.no_room(),
         other => refusal(other),
     })?;
@@ -390,9 +391,9 @@ fn context_for(
     }
 }
 
-/// Returns the algorithm, after checking that `key` can decrypt with it. The default algorithm is
-/// not checked here, because for an asymmetric key AWS reports that mismatch as a fault of the
-/// ciphertext.
+/// Returns the algorithm, after checking that `key` can decrypt with it. SYMMETRIC_DEFAULT is not
+/// checked against the key here. If it is used with an asymmetric key, AWS reports an invalid
+/// ciphertext instead of an invalid algorithm.
 fn require_decryption(
     key: &Key,
     algorithm: Option<EncryptionAlgorithmSpec>,
@@ -408,7 +409,7 @@ fn require_decryption(
 
 /// Returns the material of `key` that `ciphertext` names. Errors: InvalidCiphertextException if the
 /// ciphertext is not in our format, IncorrectKeyException if it names another key's material, and
-/// KMSInvalidStateException if that version is retired.
+/// KMSInvalidStateException if the material's version is below the key's `min_decryption_version`.
 pub(super) fn named_material<'k, O: Operation>(
     request: &'k Authorized<'_, O>,
     key: &'k Key,

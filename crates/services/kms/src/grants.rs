@@ -332,9 +332,10 @@ fn pairs(EncryptionContextType(pairs): EncryptionContextType) -> BTreeMap<String
         .collect()
 }
 
-/// The reason that a principal cannot be resolved. Each operation reports it in its own way.
+/// The reason that a principal cannot be resolved. Each operation reports the reason with its own
+/// error.
 enum Unnamed {
-    /// No user or role has this unique ID, or it was deleted.
+    /// No user or role has this unique ID, for example because that user or role was deleted.
     UniqueId,
     Refused(Refusal),
 }
@@ -366,7 +367,8 @@ fn party(
     Ok(Some(named))
 }
 
-/// Resolves an ARN or unique ID to an existing principal. A role session need not have begun.
+/// Resolves an ARN or unique ID to an existing principal. The ARN of a role session is accepted
+/// even if that session has not begun.
 fn named(
     call: &Call<'_>,
     principal: &PrincipalIdType,
@@ -537,8 +539,8 @@ fn entry(call: &Call<'_>, grant: GrantRecord) -> Result<GrantListEntry, Failure>
 
 type WireParty = (Option<PrincipalIdType>, Option<ServicePrincipalType>);
 
-/// Converts a party for a response. One that is stored by unique ID is shown by its current ARN, or
-/// by the ID if it was deleted.
+/// Converts a party for a response. A user or role that is stored by unique ID is shown by its
+/// current ARN, or by that ID if it was deleted.
 fn wire_party(call: &Call<'_>, party: Option<GrantParty>) -> Result<WireParty, Failure> {
     Ok(match party {
         Some(GrantParty::Principal(_, arn)) => (Some(arn.into()), None),

@@ -1,4 +1,6 @@
-//! The harm that operations on keys can do, and the commands that undo it.
+//! Describes the harm that operations on keys can do, such as making a key unusable or opening it
+//! to others, and the commands that undo it. Webhooks receive these descriptions; see
+//! [`strongroom_core::harm`].
 
 use strongroom_audit::Value;
 use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
@@ -23,7 +25,9 @@ pub(crate) const STORE_CHANGED: Declaration =
 pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
 pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
-    // A rule for the lockout can match first, and must not hide that the policy also opens the key.
+    // A policy can both lock out its administrators and open the key to others. A notification rule
+    // may match the lockout first, so this uses the description of `OPENED` if that applies, which
+    // mentions both.
     let locking = locking_policy(subject)?;
     OPENED.describe(subject).or(Some(locking))
 });
@@ -50,7 +54,8 @@ fn scheduled_deletion(subject: &Subject<'_>) -> Option<Description> {
     };
     let key = [("key-id", subject.arn())];
     let mut undo = vec![subject.aws("kms cancel-key-deletion", &key)];
-    // A cancellation leaves the key disabled.
+    // Cancelling a deletion leaves the key disabled, so a key that was enabled must also be enabled
+    // again.
     if subject
         .former_key()
         .is_some_and(|former| former.state() == KeyState::Enabled)
@@ -65,7 +70,8 @@ fn scheduled_deletion(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn disabled_key(subject: &Subject<'_>) -> Option<Description> {
-    // A call on a key that is already disabled commits nothing, and so has no former key.
+    // If the key was already disabled, the call commits nothing, and `former_key` is `None`. There
+    // is then nothing to undo.
     let undo = subject
         .former_key()
         .map(|_| subject.aws("kms enable-key", &[("key-id", subject.arn())]));
@@ -153,12 +159,13 @@ fn changed_alias(subject: &Subject<'_>) -> Option<Description> {
     Some(Description::new(sentence, undo))
 }
 
-/// The Vault port and TagResource both set the minimum with a tag.
+/// Describes a rise of the key's `min_decryption_version`. The Vault API and TagResource both set
+/// that minimum through a tag.
 fn retired_versions(subject: &Subject<'_>) -> Option<Description> {
     let tag = Subject::items(subject.value("tags")).iter().rfind(|tag| {
         tag.get("tagKey").and_then(Value::as_text) == Some(MIN_DECRYPTION_VERSION_TAG)
     })?;
-    // As in `Settings`, a minimum that is no number allows no version.
+    // As in `Settings`, a minimum that is not a number allows no version.
     let new: u32 = tag.get("tagValue")?.as_text()?.parse().unwrap_or(u32::MAX);
     let former = Settings::of(&*subject.former_key()?).min_decryption_version;
     (new > former).then(|| {
@@ -184,8 +191,9 @@ fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
     Some(with_undo(subject, sentence))
 }
 
-/// The undo restores the former policy. A caller who bypassed the lockout check may have left
-/// nobody who can run it.
+/// Adds the command that restores the former policy. If the caller bypassed the lockout check,
+/// nobody may be left who can run that command. The description then advises how an operator can
+/// replace the policy, and omits the command if nobody can run it.
 fn with_undo(subject: &Subject<'_>, sentence: String) -> Description {
     let former = former_document(subject).and_then(|document| inline_policy(&document));
     let undo = former.map(|policy| {
@@ -208,14 +216,16 @@ fn with_undo(subject: &Subject<'_>, sentence: String) -> Description {
     }
 }
 
-/// Returns false if no statement allows PutKeyPolicy, or one denies it to every principal.
+/// Returns false if no statement allows PutKeyPolicy, or if a statement denies it to every
+/// principal.
 fn is_manageable(subject: &Subject<'_>, policy: &Policy) -> bool {
     const ACTION: &str = "kms:PutKeyPolicy";
     let Some(account) = reach::Account::of(subject) else {
         return false;
     };
     let compiled = CompiledPolicy::new(policy);
-    // Only a Deny stops a grantee.
+    // The request includes a grant, so that it needs no Allow in the policy and only a Deny can
+    // stop it.
     let request = reach::Request {
         action: ACTION,
         arn: subject.arn(),
@@ -231,14 +241,16 @@ fn is_manageable(subject: &Subject<'_>, policy: &Policy) -> bool {
 }
 
 fn former_document(subject: &Subject<'_>) -> Option<String> {
-    // The caller's account also receives the event, and may not see the owner's policy.
+    // If the caller is in another account, that account also receives the event. It must not see
+    // the owner's policy, so only the owner's record gets it.
     let key = subject
         .former_key()
         .filter(|key| key.name.account == subject.record.account)?;
     key_policy_document(subject.core?, &key).ok()
 }
 
-/// A new key has no former policy, so the undo disables it.
+/// Describes a new key whose policy opens it to others. There is no former policy to restore, so
+/// the undo disables the key.
 fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
     subject.value("policy")?;
     let sentence = exposure::by_policy(subject, None)?;
@@ -254,7 +266,8 @@ fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn open_grant(subject: &Subject<'_>) -> Option<Description> {
-    // A repeated request returns the existing grant, which an undo must not revoke.
+    // `core` is `None` if the call commits nothing. That happens when a repeated request returns
+    // the existing grant, which an undo must not revoke.
     subject.core?;
     let sentence = exposure::by_grant(subject, subject.parameter("granteePrincipal")?)?;
     let undo = subject.response("grantId").map(|id| {
@@ -269,7 +282,8 @@ fn open_grant(subject: &Subject<'_>) -> Option<Description> {
 /// Returns an alias of the key, or else its ID.
 fn key_name(subject: &Subject<'_>) -> String {
     let arn = subject.arn();
-    // The notification also has the ARN, so a failed lookup only makes it less readable.
+    // The notification also has the ARN, so a failed lookup of the alias only makes the
+    // notification less readable.
     let alias = subject.core.and_then(|core| {
         let key = subject.former_key()?;
         core.records

@@ -51,7 +51,9 @@ pub(crate) fn findings(core: &Core, account: Option<AccountId>) -> Result<Vec<Fi
             FIND_DELETION_DELAY,
         ),
     ] {
-        // While destruction is restricted, the restriction's own condition covers all overdue keys.
+        // While the server may not destroy anything, as during a hold, no rotation or deletion
+        // runs. That state has its own health condition, so the overdue keys are not reported one
+        // by one.
         if !core.may(Activity::Destroy) {
             break;
         }

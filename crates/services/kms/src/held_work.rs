@@ -12,7 +12,8 @@ use strongroom_store::Table;
 
 use crate::queries::KeyStoreQueries;
 
-/// Reads the stored timers, because their index in memory may be incomplete.
+/// Adds the key work that is waiting to `work`. It reads the stored timers, because their index in
+/// memory may be incomplete.
 pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
     let mut after = None;
     while let Some(timer) = core
@@ -22,7 +23,9 @@ pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failu
         let Some(timer) = skip_damage(timer)? else {
             continue;
         };
-        // A key that rotates is enabled, and so has no deletion date.
+        // A key's timer is only its next event, so the key's record is reviewed too. That is
+        // skipped only for a rotation that is not yet due: a key that rotates is enabled, and so
+        // has no deletion date.
         if timer.kind != TimerKind::Rotation || UnixMillis::from(timer.due) <= work.horizon() {
             let name = KeyName {
                 account: timer.account,

@@ -96,8 +96,8 @@ impl Operation for GetParametersForImport {
 }
 
 /// Checks that the requested wrapping suits `key`, and returns its spec and scheme (KMS API,
-/// GetParametersForImport). An RSA private key is too long for any single RSA block, and a P-521
-/// key for a block of 2,048 bits.
+/// GetParametersForImport). OAEP alone can wrap only one RSA block. An RSA private key is too long
+/// for any such block, and a P-521 key is too long for a block of 2,048 bits.
 fn wrapping(
     key: &Key,
     input: &GetParametersForImportRequest,
@@ -192,7 +192,8 @@ impl Operation for ImportKeyMaterial {
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
         let model = input.expiration_model;
         keys.maybe("kms:expirationmodel", model.map(|model| model.as_str()));
-        // A number of seconds, which both date and numeric operators read.
+        // The value is a number of seconds, which both the date and the numeric condition operators
+        // can read.
         let valid_to = input.valid_to.map(|date| date.0.seconds().to_string());
         keys.maybe("kms:validto", valid_to);
     }
@@ -296,8 +297,9 @@ async fn unwrap(
     unwrapped.map_err(unwrap_failure)
 }
 
-/// Converts an error of ImportKey. A refused token is the client's import token here, so a retry
-/// cannot help.
+/// Converts an error of the key process's ImportKey. For other commands, a refused key token means
+/// that the server read an outdated key record, and the call is retried. Here the token is the
+/// client's import token, so a retry cannot help.
 fn unwrap_failure(error: CallError) -> Failure {
     let CallError::Refused(code) = error else {
         return error.into();
@@ -348,8 +350,8 @@ impl Operation for DeleteImportedKeyMaterial {
 }
 
 /// Refuses to delete material that cannot be imported again, because the whole key would stop
-/// working. That is a version generated here for a key from Vault, or the import's placeholder for
-/// a missing version.
+/// working. Such material is either a version that this server generated for a key imported from
+/// Vault, or the placeholder that the import from Vault created for a missing version.
 fn require_copy_elsewhere(key: &Key, id: &MaterialId) -> Result<(), Failure> {
     let Some(material) = key.material(id).filter(|material| !material.is_pending()) else {
         return Ok(());
@@ -371,8 +373,8 @@ fn require_copy_elsewhere(key: &Key, id: &MaterialId) -> Result<(), Failure> {
     }
 }
 
-/// Returns the material that the request names, by default the current one. Returns `None` if it
-/// names none and the key never had material.
+/// Returns the material that the request names, by default the current material. Returns `None` if
+/// the request names none and the key never had material.
 fn material_to_delete(
     key: &Key,
     input: &DeleteImportedKeyMaterialRequest,

@@ -124,8 +124,9 @@ impl Operation for CreateKey {
             record.origin,
             KeyOrigin::AwsKms | KeyOrigin::ExternalKeyStore
         ) && chosen.is_none_or(|chosen| chosen.materials.is_empty());
-        // Wait for the turn before calling `making_token`, so that a task that waits for all tokens
-        // in progress does not also wait for queued ones.
+        // Wait in the queue for key generation before calling `making_token`. A rotation of the
+        // domain key waits for every holder of that guard, and must not also wait for calls that
+        // are only queued.
         if is_made {
             material::turn(request.core(), record.spec).await?;
         }
@@ -275,7 +276,8 @@ impl Operation for DescribeKey {
     }
 }
 
-/// KMS API, ListKeys. No key is shared, so the list of foreign keys is empty.
+/// KMS API, ListKeys. Keys are never shared through AWS RAM, so the list of other accounts' keys is
+/// always empty.
 pub(super) struct ListKeys;
 
 impl Operation for ListKeys {
@@ -292,8 +294,8 @@ impl Operation for ListKeys {
             .resource_owners
             .as_ref()
             .map_or(&[ResourceOwnerType::SelfOwned][..], |owners| &owners.0);
-        // A marker is valid only for the same choice of owners. The list of foreign keys has no
-        // pages.
+        // A marker is valid only for the same choice of owners. The list of other accounts' keys is
+        // empty, so no marker is valid for that list alone.
         let list = if owners.contains(&ResourceOwnerType::OtherAccountsViaRam) {
             ALL_KEYS_LIST
         } else {

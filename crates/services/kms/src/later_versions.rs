@@ -1,8 +1,9 @@
-//! The versions that rotations add to a key that signs or computes MACs.
+//! The versions that rotations through the Vault API add to a key that signs or computes MACs.
 //!
 //! Each version is a key material of the same key, so the key's state, policy, grants, backups and
 //! deletion cover all versions. AWS never rotates such a key, so a call that selects no version
-//! uses the first version, and is refused once that version is retired.
+//! uses the first version, and is refused once that version is retired (below the key's
+//! `min_decryption_version`).
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::kms::RotateKeyOnDemandResponse;
@@ -17,7 +18,8 @@ use strongroom_core::storage::records::{Record, RotationKind};
 
 use crate::{key_stores, turns};
 
-/// Leaves room in the store's largest record for another version, and for tags.
+/// A key whose record exceeds this size does not rotate. The margin to the store's largest record
+/// leaves room for one more version, and for tags.
 const RECORD_BYTES_MAX: usize = 160 * 1024;
 
 /// Adds a version to the request's key.
@@ -28,7 +30,7 @@ pub(crate) async fn add_version<O: Operation>(
     require_rotatable(request.key()?)?;
     let spec = request.key()?.record.spec;
     turns::to_generate(&mut request, spec).await?;
-    // It may have changed during the wait.
+    // The key may have changed during the wait, so check it again.
     let key = request.key()?;
     require_rotatable(key)?;
     let _making = core.making_token();

@@ -1,4 +1,9 @@
 //! The operations of the AWS Key Management Service API.
+//!
+//! *Token* has two meanings here. A *key token* is key material that is encrypted under a domain
+//! key, which only the key process can decrypt. A *PKCS#11 token* is a device that holds the keys
+//! of a custom key store. A *transit key* is a KMS key as the clients of Vault's transit engine use
+//! it, through the server's *Vault port*.
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 

@@ -77,7 +77,8 @@ impl Operation for VerifyMac {
     }
 }
 
-/// Returns the request's HMAC key and its token. `algorithm` must be the one of the key's spec.
+/// Returns the request's HMAC key and its token (encrypted material). Refuses an `algorithm` that
+/// does not match the key's spec.
 fn mac_key<'r, O: Operation>(
     request: &'r Authorized<'_, O>,
     algorithm: MacAlgorithmSpec,

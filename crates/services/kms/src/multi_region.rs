@@ -42,8 +42,8 @@ impl Operation for ReplicateKey {
     type Input = ReplicateKeyRequest;
     type Output = ReplicateKeyResponse;
 
-    /// Authorizes the primary key, CreateKey for the account in the replica's Region, and the
-    /// replica's tags.
+    /// Authorizes ReplicateKey on the primary key, CreateKey for the account in the replica's
+    /// Region, and TagResource on the replica if the request has tags.
     fn targets(input: &ReplicateKeyRequest) -> Vec<Target<'_>> {
         let region = input.replica_region.as_str();
         let primary = Target::key_no_alias(&input.key_id);
@@ -211,8 +211,8 @@ async fn materials(
     Ok(replicated)
 }
 
-/// Returns the replica's record of imported material, which has no token until it is imported
-/// there.
+/// Returns the replica's record of an imported material. The record has no encrypted material until
+/// the material is imported into the replica too.
 fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
     MaterialRecord {
         id: material.id,
@@ -225,7 +225,7 @@ fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
 }
 
 /// Returns the role of a material after a replica is added. KMS API, ImportKeyMaterial: rotation to
-/// new material must wait until every Region has it, and the new replica does not.
+/// new material must wait until every Region has it, and the new replica does not have it yet.
 fn awaited_in_all(role: MaterialRole) -> MaterialRole {
     match role {
         MaterialRole::PendingRotation => MaterialRole::PendingMultiRegionImport,
@@ -317,7 +317,8 @@ impl Operation for UpdatePrimaryRegion {
         let records = &request.core().records;
         let regions = regions.clone().with_primary(&replica.name.region);
         let mut keys = related(records, primary)?;
-        // The commit must depend on the version of the replica that was authorized and checked.
+        // Use the replica as it was authorized and checked, not as `related` has just read it, so
+        // that the commit conflicts if the replica has changed since.
         for key in keys.iter_mut().filter(|key| key.name == replica.name) {
             key.clone_from(replica);
         }

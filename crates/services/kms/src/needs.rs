@@ -1,4 +1,5 @@
-//! The keys that give the same access as another: its replicas, and the versions of a transit key.
+//! Lists, for the reports on who has access, the other keys that give the same access as a key: its
+//! replicas, and the other versions of a key that was imported from Vault's transit engine.
 
 use strongroom_core::access::key_versions;
 use strongroom_core::access::needs::{Needs, Relation, Relative, key_with_arn};

@@ -6,8 +6,8 @@ use strongroom_core::failure::{Failure, refuse};
 use strongroom_core::page_tokens;
 use strongroom_store::Cursor;
 
-/// Returns the requested page size, or else `default`, capped at `max`. KMS may return fewer items
-/// than requested.
+/// Returns the requested page size, or `default` if the request has none, capped at `max`. The KMS
+/// API allows a page to have fewer items than requested.
 pub(super) fn limit(asked: Option<LimitType>, default: usize, max: usize) -> usize {
     asked
         .and_then(|LimitType(limit)| usize::try_from(limit).ok())

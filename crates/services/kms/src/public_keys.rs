@@ -65,7 +65,8 @@ impl Operation for GetPublicKey {
     }
 }
 
-/// Returns the versions of `key` that verify besides `selected`, newest first.
+/// Returns the versions of `key`, other than `selected`, that may still verify signatures, newest
+/// first.
 fn other_versions(
     request: &Authorized<'_, GetPublicKey>,
     key: &Key,

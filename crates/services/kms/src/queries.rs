@@ -15,14 +15,15 @@ use crate::records::KeyStoreRecord;
 /// The number of records per read.
 const PAGE_SIZE: usize = 100;
 
-/// One version of a store.
+/// One version of a custom key store's record.
 pub struct KeyStore {
     pub name: KeyStoreName,
     pub version: u64,
     pub record: KeyStoreRecord,
     /// Whether every node has this version.
     pub propagation: Propagation,
-    /// The state of its clients, such as a login. Any change of the store discards it.
+    /// The state of the clients for the store's backend, such as an HSM login. Any change of the
+    /// store's record discards that state.
     pub clients: Extensions,
 }
 
@@ -38,7 +39,7 @@ pub trait KeyStoreQueries {
         region: &Region,
     ) -> Result<Vec<KeyStoreRecord>, Failure>;
 
-    /// Returns the readable stores of all accounts.
+    /// Returns the stores of all accounts, and skips damaged records.
     fn all_key_stores(&self) -> Result<Vec<KeyStoreRecord>, Failure>;
 }
 

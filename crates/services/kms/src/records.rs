@@ -1,5 +1,5 @@
-//! The records of custom key stores. Those with credentials have no `Debug`. The records of keys,
-//! aliases and grants are in the core, because authorization reads them.
+//! The records of custom key stores. The types that hold credentials do not implement `Debug`. The
+//! records of keys, aliases and grants are in the core, because authorization reads them.
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
@@ -72,7 +72,7 @@ pub enum Backend {
 /// The settings of an AWS_CLOUDHSM store whose keys are in a PKCS#11 token.
 #[derive(Clone, Encode, Decode)]
 pub struct TokenSettings {
-    /// The cluster ID of a `[[token]]` table.
+    /// The cluster ID of a `[[token]]` table in the server's configuration.
     #[n(0)]
     pub cluster: String,
     /// The TrustAnchorCertificate, if the client sent one. Nothing is verified with it.
@@ -86,10 +86,11 @@ pub struct ClusterSettings {
     /// `cluster-…`.
     #[n(0)]
     pub cluster: String,
-    /// The cluster's public key, which all clusters with its backup history share.
+    /// The cluster's public key. A cluster that is restored from a backup has the same key as its
+    /// original, so the key identifies related clusters.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub cluster_key: Vec<u8>,
-    /// In PEM, as the request had it.
+    /// The TrustAnchorCertificate in PEM, as the request gave it.
     #[n(2)]
     pub trust_anchor: String,
     /// The password of `kmsuser`.
@@ -97,7 +98,8 @@ pub struct ClusterSettings {
     pub password: SecretText,
     #[n(4)]
     pub password_state: PasswordState,
-    /// Stored before the cluster is asked to adopt it, so that a crash cannot lose it.
+    /// The password that is replacing `password`. It is stored before the cluster is asked to
+    /// change the password, so that a crash cannot lose it.
     #[n(5)]
     pub next_password: Option<SecretText>,
 }
@@ -106,13 +108,13 @@ pub struct ClusterSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum PasswordState {
-    /// A request supplied it. Connecting replaces it.
+    /// A request supplied the password. Connecting replaces it with a generated password.
     #[n(1)]
     Supplied,
-    /// Only this server knows it.
+    /// This server generated the password, and nobody else knows it.
     #[n(2)]
     Generated,
-    /// The cluster has rejected it.
+    /// The cluster has rejected the password.
     #[n(3)]
     Rejected,
 }

@@ -1,7 +1,7 @@
 //! Resets a key to the default policy at an operator's request, whatever its policy and state are.
 //!
-//! This cannot expose the key of a certificate authority: the key's record denies `kms:Sign` on it,
-//! not its policy.
+//! This cannot expose the key of a certificate authority: `kms:Sign` on such a key is denied
+//! because of a field in the key's record, not by its policy.
 
 use std::sync::Arc;
 

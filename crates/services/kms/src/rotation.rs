@@ -33,8 +33,8 @@ use crate::paging;
 const ROTATIONS_LIST: u8 = 10;
 const ROTATIONS_DEFAULT: usize = 100;
 const ROTATIONS_MAX: usize = 1000;
-/// The input member with which an import asks for the rotations of a key that signs or computes MACs.
-/// AWS has no such member.
+/// The input member with which `strongroom key import-transit` asks ListKeyRotations for the
+/// rotations of a key that signs or computes MACs. AWS has no such member.
 const INCLUDE_TRANSIT_VERSIONS: &str = "IncludeTransitVersions";
 
 /// KMS API, EnableKeyRotation: RotationPeriodInDays.
@@ -66,7 +66,7 @@ impl Operation for EnableKeyRotation {
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
         // Recorded from AWS (CAP): without a period in the request, the condition key has the
-        // default, even if the key keeps another period.
+        // default period, even if the KMS key keeps another period.
         let asked = input.rotation_period_in_days.map(|days| days.0.to_string());
         let days = asked.unwrap_or_else(|| PERIOD_DAYS_DEFAULT.to_string());
         keys.one("kms:rotationperiodindays", days);
@@ -138,7 +138,8 @@ fn require_symmetric(key: &Key) -> Result<(), Failure> {
     Err(refuse(KmsException::UnsupportedOperation))
 }
 
-/// Refuses keys without automatic rotation of their own.
+/// Refuses a key whose automatic rotation cannot be configured: a key whose origin is not AWS_KMS,
+/// or a replica, which follows its primary key.
 fn require_configurable(key: &Key, operation: &str) -> Result<(), Failure> {
     let unsupported = |text| Err(refuse_with(KmsException::UnsupportedOperation, text));
     match key.record.origin {
@@ -195,10 +196,10 @@ impl Operation for RotateKeyOnDemand {
     }
 }
 
-/// A handler of RotateKeyOnDemand for Vault clients, which also generates material for a key that
-/// was imported from Vault. The KMS API's handler never does, because the new material could take
-/// the place of a version that is being imported. This one also adds versions to keys that sign or
-/// compute MACs.
+/// A handler of RotateKeyOnDemand for Vault clients. It differs from the KMS API's handler in two
+/// ways. First, it generates new material for a key that was imported from Vault. The KMS API's
+/// handler never does, because the new material could take the place of a version that is still
+/// being imported. Second, it adds versions to keys that sign or compute MACs.
 pub struct RotateTransit;
 
 impl Operation for RotateTransit {

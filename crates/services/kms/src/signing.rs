@@ -144,7 +144,7 @@ struct Signing<'k> {
 
 /// The backend that holds the private key.
 enum Signer<'k> {
-    /// The key process, with this token.
+    /// The key process, with the key's token: its material, encrypted under a domain key.
     KeyProcess(&'k [u8]),
     Store(TokenSigner<'k>),
 }

@@ -1,5 +1,5 @@
-//! EnableKey and DisableKey. The state is also bound into the key's tokens, where the key process
-//! enforces it.
+//! EnableKey and DisableKey. The state is also bound into the key's tokens (its encrypted
+//! materials), so the key process enforces it too.
 
 use strongroom_aws::kms::{DisableKeyRequest, EnableKeyRequest};
 use strongroom_aws::shape::NoOutput;

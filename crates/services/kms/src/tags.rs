@@ -23,7 +23,8 @@ use strongroom_store::Expect;
 use crate::versions::retirement;
 use crate::{paging, transit};
 
-/// The tag with the networks that may unlock a machine's disks, separated by spaces.
+/// The tag that lists, separated by spaces, the networks from which machines may use this key to
+/// unlock their disks through the Tang protocol.
 pub const DISK_NETWORKS_TAG: &str = "strongroom:disk-networks";
 
 /// KMS quotas: tags per key.
@@ -105,8 +106,9 @@ impl Operation for TagResource {
     }
 }
 
-/// Requires the permission to change the policy of `key` if `tags` change its disk networks, whose
-/// machines use the key without credentials. Errors: AccessDeniedException.
+/// Requires the permission to change the policy of `key` if `tags` change [`DISK_NETWORKS_TAG`].
+/// Machines in those networks use the key without credentials, so the tag grants access as a policy
+/// does. Errors: AccessDeniedException.
 fn require_network_permission(
     call: &Call<'_>,
     key: &Key,

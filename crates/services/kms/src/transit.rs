@@ -1,5 +1,9 @@
-//! Handlers of KMS operations for Vault's transit engine. Policies, quotas and the audit log see the
-//! ordinary operation, with the key's version among its parameters.
+//! Handlers of KMS operations for Vault's transit engine. Policies, quotas and the audit log see
+//! the ordinary operation, with the key's version among its parameters.
+//!
+//! A *transit key* is a KMS key as Vault clients use it: its alias is its name, and its materials
+//! are its numbered *versions*. A version below the key's `min_decryption_version` is *retired*,
+//! and cannot be used.
 
 mod ciphertext;
 mod encryption;
@@ -43,9 +47,11 @@ pub struct Settings {
     pub is_derived: bool,
     pub is_deletion_allowed: bool,
     pub min_decryption_version: u32,
-    /// The first version that the key holds itself. Earlier ones were imported as other KMS keys.
+    /// The first version that the key holds itself. Earlier versions were imported from Vault as
+    /// separate KMS keys.
     pub first_version: u32,
-    /// The version that encrypts or signs. It is the latest, except after a recovery.
+    /// The version that encrypts or signs. It is the latest version, unless `backup recover` has
+    /// brought back later material.
     pub current_version: u32,
     pub latest_version: u32,
 }
@@ -56,7 +62,8 @@ impl Settings {
         let tag = |name: &str| value_of(&key.record.tags, name);
         let first_version = key_versions::first(key);
         let count = u32::try_from(key.record.used_materials().count()).unwrap_or(u32::MAX);
-        // A key that awaits its import has no material, and no version if it is symmetric.
+        // A key that awaits its import has no material. If it is symmetric, it has no version yet.
+        // Any other key counts as having one.
         let count = count.max((key.record.spec != KeySpec::SymmetricDefault).into());
         let current = key.record.used_materials().next_back();
         let current_version = current.and_then(|current| number_of(key, &current.id));
@@ -72,8 +79,9 @@ impl Settings {
     }
 }
 
-/// Returns whether Vault clients see `key` as deleted. It keeps its alias until CreateAlias claims
-/// that, so that cancelling the deletion restores its name, and `encrypt` creates no other key.
+/// Returns whether Vault clients see `key` as deleted. The key keeps its alias until CreateAlias
+/// gives that alias to another key. So cancelling the deletion restores the key's name, and Vault's
+/// `encrypt`, which creates missing keys, does not create another key with that name.
 pub fn is_deleted(key: &Key) -> bool {
     use KeyState::{PendingDeletion, PendingReplicaDeletion};
     matches!(key.record.state, PendingDeletion | PendingReplicaDeletion)
@@ -81,13 +89,14 @@ pub fn is_deleted(key: &Key) -> bool {
 }
 
 /// Returns whether the first version of `key` is retired. A service that signs with
-/// [`Key::material_in_use`] uses that version, and must ask this first.
+/// [`Key::material_in_use`] uses that version, and must call this function first.
 pub fn is_first_version_retired(records: &Repository, key: &Key) -> Result<bool, Failure> {
     Ok(key_versions::first(key) < minimum(records, key)?)
 }
 
-/// Refuses new `tags` that would break the ciphertexts or signatures of `key`, or unintentionally
-/// allow retired versions: tools such as Terraform remove every tag that they do not know.
+/// Refuses new `tags` that would break the ciphertexts or signatures of `key`, or would
+/// unintentionally allow retired versions again. This can easily happen, because tools such as
+/// Terraform remove every tag that they do not know.
 pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(), Failure> {
     let values = |name: &str| (value_of(&key.record.tags, name), value_of(tags, name));
     for name in [DERIVED_TAG, VERSION_TAG] {
@@ -123,9 +132,10 @@ pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(),
     }
 }
 
-/// Refuses to give `key` an `alias` that links imported versions to a transit key, unless the
-/// caller may import into each linked key. Otherwise the caller could use someone else's version,
-/// or plant its own. Errors: AccessDeniedException.
+/// Each imported version of a key that signs or computes MACs is a separate KMS key, which the
+/// alias `NAME/-vN` links to the transit key `NAME`. This function refuses to give `key` an `alias`
+/// that makes such a link, unless the caller may import material into each linked key. Otherwise
+/// the caller could use someone else's version, or plant its own. Errors: AccessDeniedException.
 pub(crate) fn require_importer(
     call: &Call<'_>,
     alias: &str,
@@ -135,7 +145,8 @@ pub(crate) fn require_importer(
     let earlier = key_versions::earlier(records, key, alias)?;
     let mut joined = Vec::from_iter(earlier.into_iter().map(|(_, key)| key));
     if let Some(named) = named_alias(alias).filter(|_| key_versions::number(key).is_some()) {
-        // An import creates the alias of a new version before it imports the material, and a policy
+        // A key that awaits its import and has no alias yet is exempt. An import creates the alias
+        // of a new version before it imports the material, and the policy that allows the import
         // may depend on that alias.
         let aliases = records.list_key_aliases(&key.name, None, 1)?.records;
         if key.state() != KeyState::PendingImport || !aliases.is_empty() {
@@ -150,7 +161,8 @@ pub(crate) fn require_importer(
     for version in &joined {
         let target = (&ResourceRef::Key(version), Where::Resource(&version.arn));
         Requester::of_call(call)?.require(call, "kms:ImportKeyMaterial", target, &|keys| {
-            // As in the calls of `key import-transit`.
+            // Supply the condition key that the calls of `key import-transit` have, so that a
+            // policy written for them also allows this.
             keys.one("kms:expirationmodel", "KEY_MATERIAL_DOES_NOT_EXPIRE");
         })?;
     }
@@ -168,7 +180,8 @@ fn value_of<'t>(tags: &'t [TagRecord], name: &str) -> Option<&'t str> {
     found.map(|tag| tag.value.as_str())
 }
 
-/// Returns a version of a symmetric key that is not retired, by default the current one.
+/// Returns the material of `version` of a symmetric key, by default of the current version. Refuses
+/// a retired version.
 fn material<'k>(
     records: &Repository,
     key: &'k Key,
@@ -181,8 +194,10 @@ fn material<'k>(
     Ok(material)
 }
 
-/// Checks a ciphertext's `version` label against the `material` that it names. The version may have
-/// a higher number now, if other material was recovered since the encryption.
+/// Checks the version in a ciphertext's `vault:vN:` prefix against the `material` that the
+/// ciphertext names. A version below the material's present number is accepted, because that number
+/// rises if other material is recovered after the encryption. A higher version is refused, unless a
+/// recovery has left the key's materials out of rotation order.
 fn require_material(
     key: &Key,
     material: &MaterialRecord,

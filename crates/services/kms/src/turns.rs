@@ -1,5 +1,6 @@
-//! Authorizes a call again after it has waited for the key process, a custom key store or other
-//! nodes, because its key or its permissions may have changed.
+//! Waits for a call's *turn*, and authorizes the call again after a wait. Accounts take turns at
+//! slow work, so that none can starve the others (docs/design/fairness.md). While a call waits for
+//! the key process, a custom key store or other nodes, its key or its permissions may change.
 
 use strongroom_core::access::authorize::{Authorized, Operation, authorize};
 use strongroom_core::failure::Failure;
@@ -11,7 +12,8 @@ use strongroom_core::storage::records::KeySpec;
 use crate::cipher::require_usable;
 use crate::key_stores::token_public_key;
 
-/// Waits to generate a key pair of `spec`.
+/// Waits for the turn to generate a key pair of `spec`, and authorizes the call again if it had to
+/// wait.
 pub(crate) async fn to_generate<O: Operation>(
     request: &mut Authorized<'_, O>,
     spec: KeySpec,
@@ -22,7 +24,8 @@ pub(crate) async fn to_generate<O: Operation>(
     Ok(())
 }
 
-/// Waits to sign or decrypt with the request's first key. A PKCS#11 token has its own queues.
+/// Waits for the turn to sign or decrypt with the request's first key. A key in a PKCS#11 token
+/// does not wait here, because the token has its own queues.
 pub(crate) async fn to_use_key<O: Operation>(
     request: &mut Authorized<'_, O>,
 ) -> Result<(), Failure> {
@@ -45,8 +48,9 @@ pub(crate) fn confirm<O: Operation>(request: &Authorized<'_, O>) -> Result<(), F
     require_still_allowed(request)
 }
 
-/// As [`confirm`], for a call that returns a ciphertext, signature or MAC under `key`. After a rotation, it
-/// first waits until every node has the new material, because the others would reject the output.
+/// As [`confirm`], for a call that returns a ciphertext, signature or MAC under `key`. After a
+/// rotation, it first waits until every node has the new material, because a node that lacks the
+/// material would reject the output.
 pub(crate) async fn confirm_output<O: Operation>(
     request: &Authorized<'_, O>,
     key: &Key,
@@ -58,7 +62,8 @@ pub(crate) async fn confirm_output<O: Operation>(
         return confirm(request);
     }
     core.records.propagate(&key.propagation).await;
-    // The wait can outlast this node's lease, after which its copy may lack a revocation.
+    // The wait can outlast this node's lease. Without a lease, the node's copy of the store may
+    // lack a revocation.
     if !core.is_current() {
         return Err(Restriction::Cluster.into());
     }
@@ -69,7 +74,7 @@ fn require_still_allowed<O: Operation>(request: &Authorized<'_, O>) -> Result<()
     let (call, input) = (request.call(), request.input());
     let current = authorize::<O>(call, input, &O::targets(input))?;
     for (used, key) in request.keys().zip(current.keys()) {
-        // An alias may have moved.
+        // The alias that the call used may now point to another key.
         if used.name != key.name {
             return Err(Failure::Conflict);
         }

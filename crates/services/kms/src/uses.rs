@@ -23,8 +23,9 @@ use super::versions::retirement;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Caching {
     Allowed,
-    /// The key is in a custom key store, whose owner can revoke it without notifying KMS, or it has
-    /// retired versions, one of which may have encrypted the data key.
+    /// The key is in a custom key store, whose owner can revoke it without notifying KMS. Or the
+    /// key has retired versions (below its `min_decryption_version`), one of which may have
+    /// encrypted the data key.
     Forbidden,
 }
 
@@ -38,24 +39,25 @@ impl Caching {
     }
 }
 
-/// Checks that `call`, of GenerateDataKey, is allowed. Errors: those of the operation.
+/// Checks that `call`, a GenerateDataKey call, is allowed. Fails with the operation's own errors.
 pub async fn require_data_keys(call: &Call<'_>, input: &Json<'_>) -> Result<Caching, Failure> {
     require::<GenerateDataKey>(call, input).await
 }
 
-/// Checks that `call`, of Decrypt, is allowed with the key that it names. Errors: those of the
-/// operation.
+/// Checks that `call`, a Decrypt call, is allowed with the key that it names. Fails with the
+/// operation's own errors.
 pub async fn require_decryption(call: &Call<'_>, input: &Json<'_>) -> Result<Caching, Failure> {
     require::<Decrypt>(call, input).await
 }
 
-/// Checks that `call`, of Encrypt, is allowed. Errors: those of the operation.
+/// Checks that `call`, an Encrypt call, is allowed. Fails with the operation's own errors.
 pub async fn require_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<(), Failure> {
     require::<Encrypt>(call, input).await.map(drop)
 }
 
-/// As [`require_encryption`], and audits a success as a dry run. This is for a key in another
-/// Region, whose history would otherwise not show that the permission is needed.
+/// As [`require_encryption`], and audits a success as a dry run. Use it for a key in another
+/// Region. That Region's audit events would otherwise not show that the caller needs this
+/// permission.
 pub async fn rehearse_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<(), Failure> {
     require_encryption(call, input).await?;
     call.note_parameters(recorded::input(
@@ -70,7 +72,7 @@ pub async fn rehearse_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<()
     }
 }
 
-/// Checks that `call`, of ReEncrypt, is allowed. Errors: those of the operation.
+/// Checks that `call`, a ReEncrypt call, is allowed. Fails with the operation's own errors.
 pub async fn require_re_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<(), Failure> {
     require::<ReEncrypt>(call, input).await.map(drop)
 }

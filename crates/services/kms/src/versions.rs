@@ -18,11 +18,12 @@ use strongroom_core::storage::repository::Repository;
 use strongroom_key_protocol::key::MaterialId;
 
 /// The input member with which Strongroom's own clients select a version of a key that is not
-/// symmetric. 0 selects the current one. AWS has no such member.
+/// symmetric. 0 selects the current version. AWS has no such member.
 const KEY_VERSION: &str = "KeyVersion";
 
-/// Returns the materials of a key in the order of their versions. That is the order of
-/// their rotations: `backup recover` stores later material before the current one.
+/// Returns the materials of a key in the order of their versions, which is the order of their
+/// rotation dates. The stored order can differ, because `backup recover` stores recovered, later
+/// material before the current material.
 pub fn versions(key: &Key) -> Vec<&MaterialRecord> {
     let mut materials: Vec<&MaterialRecord> = key.record.used_materials().collect();
     materials.sort_by_key(|material| material.rotated.map(|mark| mark.date));
@@ -41,8 +42,8 @@ pub(crate) fn material_of(key: &Key, version: u32) -> Result<&MaterialRecord, Fa
     })
 }
 
-/// Returns the version number of `material`. It avoids sorting, because every call on the Vault
-/// port needs it.
+/// Returns the version number of `material`. It counts instead of sorting, because every call of
+/// the Vault API needs this number.
 pub(crate) fn number_of(key: &Key, material: &MaterialId) -> Option<u32> {
     let order = |(place, material): (usize, &MaterialRecord)| {
         (material.rotated.map(|mark| mark.date), place)
@@ -53,8 +54,8 @@ pub(crate) fn number_of(key: &Key, material: &MaterialId) -> Option<u32> {
     key_versions::first(key).checked_add(u32::try_from(earlier).ok()?)
 }
 
-/// Returns the material of the version that `call` selects, unless it selects none or `key` is
-/// symmetric. Errors: ValidationException.
+/// Returns the material of the version that `call` selects. Returns `None` if the call selects no
+/// version, or if `key` is symmetric. Errors: ValidationException.
 pub(crate) fn selected<'k>(
     call: &Call<'_>,
     key: &'k Key,
@@ -93,7 +94,9 @@ pub(crate) fn wire(number: u32) -> Version {
     Version(number.cast_signed())
 }
 
-/// Returns the alias and the key of a transit key, if `alias` makes `key` an earlier version of it.
+/// If `alias` has the form `NAME/-vN` and makes `key` an earlier, imported version of the transit
+/// key `NAME`, returns `NAME` and the key that has that alias. That key *governs* its earlier
+/// versions; see [`key_versions`].
 pub(crate) fn governor<'a>(
     records: &Repository,
     key: &Key,

@@ -21,11 +21,13 @@ use tokio::time::{Instant, timeout};
 const ENDPOINTS_MAX: usize = 256;
 /// The most connections to one endpoint that are being opened.
 const OPENING_MAX: usize = 64;
-/// The time for TCP and TLS, which may be longer than a request can wait.
+/// The time allowed for connecting and the TLS handshake. It may exceed a request's own timeout,
+/// because the connection is opened in a separate task.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most idle connections of one worker to one endpoint.
 const IDLE_MAX: usize = 64;
-/// Below the idle timeouts of common load balancers, which may drop a connection silently.
+/// How long an idle connection is kept. This is below the idle timeouts of common load balancers,
+/// which may drop a connection silently.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(50);
 
 /// The configured endpoints, by host name in lower case.
@@ -37,7 +39,8 @@ pub struct XksEndpoint {
     endpoint: Endpoint,
     /// The name by which stores with VPC_ENDPOINT_SERVICE connectivity refer to it.
     pub vpc_service: Option<String>,
-    /// A request waits within its own timeout.
+    /// Limits the concurrent requests to the endpoint. The time that a request waits here counts
+    /// against its own timeout.
     requests: Queue,
     opening: Arc<Semaphore>,
     idle: PerWorker<Mutex<Vec<(Instant, Connection)>>>,
@@ -122,7 +125,8 @@ impl XksEndpoint {
         if let Some(connection) = self.take_idle() {
             match self.send_on(connection, request.clone()).await {
                 Ok(response) => return Ok(response),
-                // The proxy may have closed this connection, and then the older ones too.
+                // The proxy may have closed this idle connection. It has then probably closed the
+                // older idle connections too, so drop them all.
                 Err(_) => self.close_idle(),
             }
         }
@@ -134,7 +138,8 @@ impl XksEndpoint {
         locked(self.idle.here()).clear();
     }
 
-    /// Opens a connection in its own task. If the caller stops waiting, the next request gets it.
+    /// Opens a connection in its own task. If the caller stops waiting, the connection is kept for
+    /// the next request.
     async fn open(self: &Arc<Self>) -> Result<Connection, Unreachable> {
         let permit = Arc::clone(&self.opening).acquire_owned().await;
         let (this, (sender, receiver)) = (Arc::clone(self), oneshot::channel());

@@ -2,7 +2,8 @@ use serde_json::{Value, json};
 
 use crate::workbench::Bench;
 
-/// What the root is told who wants `name` for `target`.
+/// Returns the exception and message with which CreateAlias and UpdateAlias refuse the account's
+/// root when it asks to point `name` at `target`.
 async fn ends(bench: &Bench, name: &str, target: &Value) -> [(&'static str, String); 2] {
     let input = json!({"AliasName": name, "TargetKeyId": target});
     let end = async |operation| {

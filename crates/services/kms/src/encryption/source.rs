@@ -78,8 +78,8 @@ impl<'i> Source<'i> {
         (self.modifiers).is_some_and(|modifiers| !modifiers.0.is_empty())
     }
 
-    /// Returns ReEncrypt's source key: the one that the request names, or else the one in the
-    /// ciphertext.
+    /// Returns ReEncrypt's source key: the key that the request names or, if it names none, the key
+    /// that the ciphertext identifies.
     pub(super) fn key(&self) -> Target<'i> {
         let reference = self.key_id.map(KeyIdType::as_str);
         Target::Ciphertext {
@@ -91,8 +91,8 @@ impl<'i> Source<'i> {
         }
     }
 
-    /// Returns Decrypt's key, which is resolved from both the KeyId and the ciphertext, if that
-    /// identifies a key.
+    /// Returns Decrypt's key, which is resolved from the KeyId together with the ciphertext. The
+    /// ciphertext is left out if it does not identify a key.
     pub(super) fn key_of_both(&self) -> Target<'i> {
         Target::Ciphertext {
             ciphertext: match self.names_its_key() {

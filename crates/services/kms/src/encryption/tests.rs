@@ -53,7 +53,8 @@ async fn plaintexts_move_between_kinds_of_keys() {
     assert_eq!(opened["KeyMaterialId"], Value::Null);
 }
 
-/// State comes before usage and algorithm, those before the input, and the input before cryptography.
+/// The checks run in this order: the key's state, then its usage and the algorithm, then the input,
+/// and last the cryptographic operation.
 #[tokio::test(flavor = "multi_thread")]
 async fn checks_come_in_the_order_of_aws() {
     let bench = Bench::new().await;
@@ -125,7 +126,7 @@ async fn checks_come_in_the_order_of_aws() {
     }
 }
 
-/// CloudTrail shows the material of symmetric keys and the ARN of every key.
+/// CloudTrail shows the ARN of every key, but a material ID only for symmetric keys.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_symmetric_material_is_on_the_trail() {
     let bench = Bench::new().await;
@@ -239,7 +240,8 @@ async fn what_was_once_encrypted_with_an_empty_value_opens() {
     assert_eq!(opened["Plaintext"], json!("QUJD"));
 }
 
-/// What is no string counts as what stands in the request.
+/// A context value that is a JSON number counts as the exact text that the request has, without
+/// rounding.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_numbers_in_an_encryption_context_are_never_one() {
     let bench = Bench::new().await;

@@ -31,7 +31,8 @@ pub(super) async fn adopt(
         ));
     }
     let token = Token::of(core, store, settings).map_err(TokenError::in_store)?;
-    // INVARIANT: the caller chooses only the last part, which cannot contain a slash.
+    // INVARIANT: the caller chooses only `id`, which cannot contain a slash. So the caller cannot
+    // name a key that is offered to another account or Region.
     let offer = format!("{}/{}/{id}", store.name.account, store.name.region);
     refuse_sealing_key(core, &token, &offer).await?;
     let key = token
@@ -57,8 +58,8 @@ pub(super) async fn adopt(
     })
 }
 
-/// Refuses to adopt the key of an unseal slot. A slot can use any key of the token, and only the
-/// server knows its slots.
+/// Refuses to adopt the key that protects an unseal slot. The server must check this, because a
+/// slot can use any key of the token, and `strongroom-token` does not know the server's slots.
 async fn refuse_sealing_key(core: &Core, token: &Token, offer: &str) -> Result<(), Failure> {
     for slot in core.key_process.call(&GetStatus {}).await?.slots.0 {
         if slot.info.kind != SealKind::Pkcs11 {

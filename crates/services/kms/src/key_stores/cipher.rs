@@ -1,5 +1,5 @@
-//! Encrypts and decrypts under keys in custom key stores. The futures are boxed, so that they do not
-//! enlarge those of ordinary keys.
+//! Encrypts and decrypts under keys in custom key stores. The futures are boxed, so that they do
+//! not enlarge the futures of calls that use ordinary keys.
 
 use std::sync::Arc;
 
@@ -37,8 +37,9 @@ use crate::records::{Backend, ConnectionState};
 /// A plaintext, or its encryption for a recipient.
 type Plaintext = Secret<Vec<u8>>;
 
-/// A key of a connected store, as one call uses it. Contexts are in their canonical form, and an
-/// empty recipient stands for the caller.
+/// A key of a connected store, as one call uses it. In its methods, `context` is an encryption
+/// context in canonical form, and an empty `recipient` means that the caller receives the
+/// plaintext.
 pub(crate) struct StoreKey<'k> {
     call: &'k Call<'k>,
     key: &'k Key,
@@ -51,7 +52,8 @@ pub(crate) struct StoreKey<'k> {
 enum Engine<'e> {
     /// A CloudHSM cluster, with the handle of the HSM key.
     Cluster(Cluster<'e>, u64),
-    /// An XKS proxy, with the key token for the inner encryption.
+    /// An XKS proxy, with the key's encrypted material, which the key process uses for the inner of
+    /// the two encryptions.
     Proxy(ExternalKey<'e>, &'e [u8]),
     /// A PKCS#11 token, with the name of the key in it.
     Token(Arc<Token>, KeyName),
@@ -202,7 +204,8 @@ impl<'k> StoreKey<'k> {
     }
 
     /// Returns the key's backend, and adds the store's ID to the audit record. For ReEncrypt, which
-    /// has two keys, the entry is named `side`.
+    /// has two keys, the audit entry has the name `side`, which says whether this is the source or
+    /// the destination.
     fn engine(&self, side: &str) -> Result<Engine<'_>, Failure> {
         let (call, store) = (self.call, &*self.store);
         let name = match call.op.name {
@@ -283,7 +286,8 @@ impl<'k> StoreKey<'k> {
         ))
     }
 
-    // INVARIANT: the proxy sees inner ciphertexts, so one is never accepted in place of `blob`.
+    // INVARIANT: the proxy sees the inner ciphertexts, so an inner ciphertext is never accepted in
+    // place of `blob`. Otherwise a copy of it could be decrypted without the external key.
     async fn unwrap(
         &self,
         external: &ExternalKey<'_>,
@@ -311,7 +315,7 @@ impl<'k> StoreKey<'k> {
                 let text = text::key_missing_from_cluster(&self.key.arn);
                 refuse_with(KmsException::KmsInvalidState, text)
             }
-            // Clients retry this exception.
+            // The failure is transient, and clients retry KeyUnavailableException.
             UserError::Unavailable | UserError::Refused(ErrorCode::DeviceMemory) => {
                 cluster::failure(KmsException::KeyUnavailable, error)
             }
@@ -357,7 +361,9 @@ pub(crate) fn generate_random<'f>(
     })
 }
 
-/// Encrypts a plaintext from an HSM for an enclave, as the key process does with its own.
+/// Encrypts a plaintext from an HSM or token for the enclave whose public key is `recipient`, as
+/// the key process does with its own plaintexts. With an empty `recipient`, it returns the
+/// plaintext unchanged.
 fn address(plaintext: Plaintext, recipient: &[u8]) -> Result<Plaintext, Failure> {
     if recipient.is_empty() {
         return Ok(plaintext);

@@ -1,4 +1,5 @@
-//! KMS as the crypto user `kmsuser` of a cluster. It sees key handles, and never key material.
+//! KMS as the crypto user `kmsuser` of an HSM cluster. KMS sees key handles, and never key
+//! material.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -28,13 +29,15 @@ use crate::records::{ClusterSettings, ConnectionState, PasswordState};
 
 const USER: &str = "kmsuser";
 
-/// The cluster of a store, with a login that all users of this version of the store share.
+/// The HSM cluster of a store, with a login that is shared by all calls that use this version of
+/// the store's record.
 pub(super) struct Cluster<'c> {
     core: &'c Core,
     user: Arc<CryptoUser>,
 }
 
-/// The logins of connected stores. A renamed store keeps its login, because a new one could fail.
+/// The logins of connected stores. A renamed store keeps its login, because logging in again could
+/// fail.
 #[derive(Default)]
 struct Logins(Mutex<BTreeMap<KeyStoreName, Arc<CryptoUser>>>);
 
@@ -45,7 +48,8 @@ impl<'c> Cluster<'c> {
         Self { core, user }
     }
 
-    /// Returns a client with its own login, for a password that the cluster may have adopted.
+    /// Returns a client with its own login, to try a password that an interrupted password change
+    /// may have set.
     pub(super) fn with_password(
         core: &'c Core,
         store: &KeyStore,
@@ -184,8 +188,9 @@ fn user(store: &KeyStore, settings: &ClusterSettings, password: &SecretText) -> 
         name: USER.to_owned(),
         password: password.clone(),
         attempts_max: match settings.password_state {
-            // A rejected password can become valid only by a reset, which clears the failed
-            // attempts.
+            // A rejected password can become valid only if an admin resets it, which also clears
+            // the user's failed attempts. So it is not tried again while any failed attempt is
+            // counted.
             PasswordState::Rejected => 1,
             PasswordState::Supplied | PasswordState::Generated => ATTEMPTS_MAX,
         },

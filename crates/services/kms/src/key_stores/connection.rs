@@ -1,5 +1,5 @@
-//! ConnectCustomKeyStore and DisconnectCustomKeyStore. They only change the connection state; the
-//! monitor makes the connection attempt.
+//! ConnectCustomKeyStore and DisconnectCustomKeyStore. They only change the connection state; a
+//! background job, the [`monitor`], makes the connection attempt.
 
 use strongroom_aws::kms::{
     ConnectCustomKeyStoreRequest, ConnectCustomKeyStoreResponse, DisconnectCustomKeyStoreRequest,
@@ -54,7 +54,8 @@ impl Operation for DisconnectCustomKeyStore {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let store = find(request.call(), &request.input().custom_key_store_id)?;
         require_state(&store, &[Connected, Connecting, Failed])?;
-        // A running attempt may still change the password of `kmsuser`.
+        // A running connection attempt may still change the password of `kmsuser`. A connecting
+        // store therefore stays `Disconnecting` until the monitor has ended that attempt.
         let next = match store.record.state {
             Connecting => Disconnecting,
             _ => Disconnected,

@@ -1,8 +1,8 @@
 //! DescribeCustomKeyStores, and the members of DescribeKey that describe a key's store. Neither
 //! returns a secret.
 //!
-//! Clients poll both to learn that a store has connected, so they report a state only once every
-//! node has it.
+//! Clients poll both operations to learn that a store has connected. So both report a connection
+//! state only once every node has it, because the client's next call may reach any node.
 
 use std::sync::Arc;
 
@@ -91,7 +91,7 @@ pub fn key_metadata(core: &Core, key: &Key) -> Result<KeyMetadata, Failure> {
     Ok(metadata_in(key, optional_store(core, key)?.as_deref()))
 }
 
-/// As [`key_metadata`], once every node has the reported state of the key's store.
+/// As [`key_metadata`], but first waits until every node has the reported state of the key's store.
 pub(crate) async fn propagated_key_metadata(
     core: &Core,
     key: &Key,

@@ -6,13 +6,13 @@ use strongroom_key_protocol::key::MaterialId;
 use strongroom_token_api::protocol;
 use strongroom_xks::{Ciphertext, IV_BYTES, METADATA_BYTES_MAX, TAG_BYTES};
 
-/// Format 1 is the key process's.
+/// The format bytes of ciphertexts. Format 1 is the key process's own.
 const CLUSTER_FORMAT: u8 = 2;
 const PROXY_FORMAT: u8 = 3;
 const TOKEN_FORMAT: u8 = 4;
 
-/// The length of the random IV. One HSM key encrypts all messages, and with 96-bit IVs that would
-/// be safe for only 2^32 messages.
+/// The length of the random IV. One HSM key encrypts all messages, and random 96-bit IVs would be
+/// safe for only 2^32 messages.
 pub(super) const CLUSTER_IV_BYTES: usize = 16;
 
 /// The parts of a ciphertext that an HSM made.
@@ -116,7 +116,7 @@ impl<'c> TokenCiphertext<'c> {
 }
 
 /// Returns the additional authenticated data for a proxy or a token. It contains a hash of the
-/// context, because the context itself can be longer than they are required to accept.
+/// context, because the context itself can be longer than a proxy or token is required to accept.
 pub(super) fn hashed_aad(header: &[u8], context: &[u8]) -> Vec<u8> {
     [header, &sha256(&[context])].concat()
 }

@@ -1,5 +1,6 @@
 //! The health conditions of custom key stores. A store stays connected while its backend is down,
-//! so each node probes proxies and tokens, and the leader's monitor reports on clusters.
+//! so its state does not show an outage. Each node therefore probes the XKS proxies and PKCS#11
+//! tokens, and the leader checks the HSM clusters in `monitor`.
 
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -33,7 +34,7 @@ pub(crate) fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
     for record in core.records.all_key_stores()? {
         let finding = inspect(core, &record)?;
         findings.extend(finding.map(|finding| finding.in_account(record.account)));
-        // Only the leader destroys material.
+        // These findings concern the destruction of material, which only the leader performs.
         if core.lead().is_some()
             && let Some(store) = core.records.key_store(&record.full_name())?
         {
@@ -43,7 +44,7 @@ pub(crate) fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
     Ok(findings)
 }
 
-/// Probes each connected store in a task of its own, so that a slow one delays nothing else.
+/// Probes each connected store in a task of its own, so that a slow store delays nothing else.
 pub(crate) fn start_probes(core: &Arc<Core>) -> Result<(), Failure> {
     for record in core.records.all_key_stores()? {
         if record.state == ConnectionState::Connected {
@@ -95,7 +96,8 @@ fn inspect(core: &Core, record: &KeyStoreRecord) -> Result<Option<Finding>, Fail
                 "run `aws kms connect-custom-key-store`",
             ))
         }
-        // A former leader's last check of a cluster is out of date.
+        // Only the leader checks HSM clusters, so another node's last check, made when it led, is
+        // out of date.
         ConnectionState::Connected
             if matches!(record.backend, Backend::Cluster(_)) && core.lead().is_none() =>
         {
@@ -120,7 +122,8 @@ fn lasting_error(store: &KeyStore) -> Option<Code> {
     (failures >= FAILURES_REPORTED).then_some(code)
 }
 
-/// Repeats a failed check until it succeeds or is reported.
+/// Checks a store, and repeats a failed check until one succeeds or the store has failed often
+/// enough to be reported.
 async fn probe(service: Weak<Core>, name: KeyStoreName) {
     for _ in 0..FAILURES_REPORTED {
         let Some(core) = service.upgrade() else {
@@ -141,7 +144,8 @@ async fn probe(service: Weak<Core>, name: KeyStoreName) {
     }
 }
 
-/// Checks a proxy or a token. `strongroom-token` never repeats a rejected PIN.
+/// Checks a proxy or a token. Repeated checks cannot lock the token, because `strongroom-token`
+/// never tries a rejected PIN again.
 async fn check(core: &Core, store: &KeyStore) -> Option<Code> {
     let error = match &store.record.backend {
         Backend::Cluster(_) => return None,

@@ -46,7 +46,8 @@ pub(crate) fn check_create_key(
         return Ok(());
     }
     required(input.custom_key_store_id.as_ref(), "customKeyStoreId")?;
-    // Only a token holds signing keys. `NewKey::prepare` checks that, once it has read the store.
+    // A signing key passes here, although only a store in a PKCS#11 token can hold it.
+    // `NewKey::prepare` checks the kind of store once it has read the store.
     if origin != OriginType::AwsCloudHsm || !signer::is_supported(spec, usage) {
         require_symmetric(spec, origin)?;
     }
@@ -220,7 +221,9 @@ async fn generate(
         ..MaterialRecord::new(id, Vec::new())
     });
     if handle.is_err() {
-        // The HSM does not learn why the server refused its change, so look for that cause here.
+        // The HSM stores a new key through this server, but does not learn why the server refuses
+        // to store it. If the server currently accepts no new key material, report that cause
+        // instead of the HSM's error.
         core.records.check(Activity::AddMaterial)?;
     }
     handle.map_err(failure)

@@ -121,8 +121,9 @@ impl Operation for DeleteCustomKeyStore {
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let core = request.core();
         let store = find(request.call(), &request.input().custom_key_store_id)?;
-        // No key can be added meanwhile, because CreateKey's commit requires a version of the store
-        // that is connected.
+        // No key can be added between this check and the commit. CreateKey commits only against a
+        // version of the store's record that is connected, and this call deletes only a version
+        // that is disconnected.
         if core.records.key_store_has_keys(&store.name)? {
             let text = text::custom_key_store_has_keys(&store.name.id);
             return Err(refuse_with(KmsException::CustomKeyStoreHasCmks, text));

@@ -1,7 +1,8 @@
 //! Finds KMS keys whose material has vanished from their token. No backup of the server has that
-//! material, so the loss must be reported while the token's own backups still do.
+//! material, so the loss must be reported while the token's own backups still have it.
 //!
-//! Each node checks its own token, one page of each store in a round.
+//! Each node checks its own token. A *round* checks one page of keys in each store, and a *pass* is
+//! the series of rounds that covers all keys of a store.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -24,7 +25,8 @@ use crate::records::{Backend, ConnectionState, KeyStoreRecord};
 
 pub(crate) const JOB: &str = "the inventory of token keys";
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
-/// The interval of the first pass, which must find a missing key again soon after a restart.
+/// The interval between rounds during the first pass. It is short, because the findings are kept
+/// only in memory, and a missing key must be reported again soon after a restart.
 const FIRST_PASS_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The progress in one store.
@@ -47,7 +49,7 @@ struct Batch {
     next: Option<Cursor>,
 }
 
-/// Keeps the findings up to date.
+/// The background job that keeps the health findings about missing keys up to date.
 #[derive(Default)]
 pub(crate) struct Watch(BTreeMap<KeyStoreName, Inventory>);
 
@@ -78,7 +80,7 @@ impl Routine for Watch {
 }
 
 /// Checks one page of each store. It holds no strong reference to `service` while it waits for a
-/// token, because sealing would wait for that.
+/// token, because sealing the server waits until all such references are dropped.
 async fn round(
     service: &Weak<Core>,
     inventories: &mut BTreeMap<KeyStoreName, Inventory>,
@@ -106,7 +108,8 @@ async fn round(
 }
 
 impl Inventory {
-    /// Returns the reported keys and the next page, if the store is connected to a token.
+    /// Returns the keys to check in this round: the next page, and the keys that are already
+    /// reported as missing or unchecked. Returns `None` unless the store is connected to a token.
     fn next_batch(&mut self, core: &Core, name: &KeyStoreName) -> Result<Option<Batch>, Failure> {
         let is_needed = |key: &KeyName| !matches!(needed_object(core, key), Ok(None));
         self.missing.retain(is_needed);
@@ -151,7 +154,8 @@ impl Inventory {
                 Ok(true) => self.missing.retain(|missing| *missing != key),
                 Ok(false) if self.missing.contains(&key) => {}
                 Ok(false) => self.missing.push(key),
-                // One object that cannot be read must not hide the others.
+                // The token works, but cannot look up this key. Report that and continue, so that
+                // one unreadable object does not hide other missing keys.
                 Err(error) if batch.token.check().await.is_ok() => {
                     let finding = Condition::JobFailing.found(
                         format!("{} cannot be looked up in its token: {error}", key.arn()),

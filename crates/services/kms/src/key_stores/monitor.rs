@@ -1,7 +1,8 @@
 //! The leader's work for stores: it makes connection attempts, notices when `kmsuser` has lost its
 //! access, and destroys the HSM keys of deleted KMS keys.
 //!
-//! No use of a key depends on it: the HSM or the proxy decides each one.
+//! Uses of a key do not depend on the monitor's checks: the HSM or the proxy itself decides each
+//! use.
 
 mod connect;
 mod token;
@@ -165,8 +166,9 @@ async fn save(core: &Core, version: u64, record: &KeyStoreRecord) -> Result<(), 
     .await
 }
 
-/// Commits `changes` if this node leads. The lead is not held while waiting for an HSM, because
-/// that would delay an election, so only the record's version protects the change.
+/// Commits `changes` if this node leads. The guard from `lead` is taken only here, because holding
+/// it while waiting for an HSM would delay an election. So the records were read without the guard,
+/// and only their expected versions protect the change against a concurrent one.
 async fn commit(core: &Core, changes: Changes) -> Result<(), Failure> {
     let _lead = core.lead().ok_or(StoreError::NotLeader)?;
     core.records.commit(changes).await

@@ -138,7 +138,8 @@ impl ExternalKey<'_> {
                     endpoint.close_idle();
                     (ProxyError::Timeout, true)
                 }
-                // The key was already stalled, so do not retry.
+                // An earlier request for this external key has already timed out (see `stalls`), so
+                // do not retry.
                 Err(_) => (ProxyError::Timeout, false),
             };
             if !is_transient || attempts == ATTEMPTS_MAX {
@@ -195,8 +196,8 @@ pub(super) fn endpoint(
     }
 }
 
-/// Checks that the proxy accepts the settings and has a key manager that can serve. `cause` is the
-/// KMS operation and its request id.
+/// Checks that the proxy accepts the settings and has a key manager that can serve. `operation` and
+/// `request_id` identify the KMS call that causes the check.
 pub(super) async fn check_health(
     core: &Core,
     settings: &ProxySettings,
@@ -240,7 +241,8 @@ async fn exchange(
     key_id: &str,
     request: &Request,
 ) -> Result<Bytes, ProxyError> {
-    // KMS has already encrypted every plaintext in the body.
+    // This copy need not be wiped: any "plaintext" in the body is already a ciphertext of the key
+    // process.
     let body = Bytes::copy_from_slice(request.encode().expose());
     let digest = sha256(&[&body]);
     let path = request.action.operation().path(&settings.path, key_id);

@@ -76,7 +76,8 @@ pub(super) fn require_state(store: &KeyStore, allowed: &[ConnectionState]) -> Re
     Err(refuse_with(KmsException::CustomKeyStoreInvalidState, text))
 }
 
-/// Returns whether the key state is Unavailable. A key that is pending deletion keeps that state.
+/// Returns whether the key state is Unavailable. A key that is pending deletion shows as
+/// PendingDeletion even while its store is not connected.
 pub(super) fn is_unavailable(key: &Key, store: &KeyStore) -> bool {
     store.record.state != ConnectionState::Connected
         && key.record.state != KeyState::PendingDeletion
@@ -115,7 +116,8 @@ pub(super) fn required<'m, T>(member: Option<&'m T>, path: &str) -> Result<&'m T
     member.ok_or_else(|| Refusal::new(KmsException::Validation, text::required_member(path)))
 }
 
-/// Refuses the first of `members` that is present, because a `kind` has no such member.
+/// Refuses the first of `members` that is present. `kind` names, for the error message, the thing
+/// that these members are not valid for.
 pub(super) fn require_absent(members: &[(&str, bool)], kind: &str) -> Result<(), Refusal> {
     match members.iter().find(|(_, is_present)| *is_present) {
         Some((member, _)) => {

@@ -187,8 +187,9 @@ async fn create_for_cluster(
     })
 }
 
-/// Applies an update to a cluster's settings. No other store can be using the new cluster, because
-/// it must be related to this store's current one.
+/// Applies an update to a cluster's settings. The new cluster must be related to the current
+/// cluster, that is, share its backup history. No other store can be using it, because stores
+/// cannot be created for related clusters.
 async fn update_for_cluster(
     call: &Call<'_>,
     input: &UpdateCustomKeyStoreRequest,

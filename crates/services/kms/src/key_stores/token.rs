@@ -1,7 +1,11 @@
-//! KMS as a client of `strongroom-token`, which serves a PKCS#11 token. Each node uses its own.
+//! KMS as a client of `strongroom-token`, the program that serves a PKCS#11 token. Each node uses
+//! its own instance of that program.
 //!
-//! A store stays connected while its token is unavailable: each call fails, and the next one tries
+//! A store stays connected while its token is unavailable: each call fails, and the next call tries
 //! again.
+//!
+//! Accounts share a token fairly: a request first waits for its account's *turn*
+//! (docs/design/fairness.md).
 
 mod errors;
 mod link;
@@ -60,7 +64,8 @@ pub(super) struct Token {
     failures: LogLimit<LOG_INTERVAL_SECONDS>,
 }
 
-/// Operations of different speeds have different queues, so that a fast one joins no slow batch.
+/// Operations of different speeds have different queues, so that a fast operation never waits in a
+/// batch of slow ones.
 struct Queues {
     symmetric: Arc<Queue>,
     ecdsa: Arc<Queue>,
@@ -107,8 +112,8 @@ impl Token {
 
     /// Returns the SubjectPublicKeyInfo of the new key, or nothing if it is symmetric.
     ///
-    /// The request has a connection of its own. If that closes before the reply, as when this
-    /// future is dropped, the program destroys the key.
+    /// The request has a connection of its own. If that connection closes before the reply, as when
+    /// this future is dropped, `strongroom-token` destroys the key.
     pub(super) async fn generate_key(
         &self,
         key: KeyName,
@@ -131,7 +136,7 @@ impl Token {
         self.call(|queues| &queues.rsa, &api::AdoptKey { offer })
     }
 
-    /// Returns whether `uri` names the key of an offer.
+    /// Returns whether `uri` names the key that the operator has offered for adoption as `offer`.
     pub(super) fn is_offered(&self, offer: &str, uri: &str) -> Reply<'_, bool> {
         let (offer, uri) = (offer.as_bytes(), uri.as_bytes());
         self.call(|queues| &queues.rsa, &api::IsOffered { offer, uri })
@@ -244,7 +249,8 @@ impl Token {
         }
     }
 
-    /// Sends a command that may be repeated. The future does not borrow it, which keeps it `Send`.
+    /// Sends a command that is safe to send twice. The future does not borrow `command`, which
+    /// keeps the future `Send`.
     fn call<'a, C: Command<'a>>(
         &self,
         choose: fn(&Queues) -> &Arc<Queue>,
@@ -287,7 +293,8 @@ impl Token {
     }
 }
 
-/// Sends a command in its account's turn. Checks and clean-up need none, so they are never refused.
+/// Runs `call` in its account's turn. Health checks and the clean-up of keys bypass this function,
+/// so an account's full queue never refuses them.
 fn in_turn<'t, R: 't>(turns: &'t Turns, call: Reply<'t, R>) -> Reply<'t, R> {
     Box::pin(async move { turns.run(call).await? })
 }

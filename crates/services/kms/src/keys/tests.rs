@@ -23,7 +23,7 @@ async fn no_key_that_takes_long_is_made_for_who_has_gone() {
         _ = &mut call => unreachable!("others are before it"),
         () = ready(()) => {}
     }
-    // As when a client has waited long enough, and asks again.
+    // Drop the call, as when a client times out and disconnects before it retries.
     drop(call);
     drop(turns);
     assert_eq!(is_told.await, Ok(Err("ThrottlingException")));

@@ -106,7 +106,8 @@ impl<'b> Family<'b> {
         records.commit(changes.unwrap()).await.unwrap();
     }
 
-    /// Every key's view must be this one: the primary's Region, and those of the replicas.
+    /// Checks that the key in each Region reports `primary` as the primary's Region, and `replicas`
+    /// as the replicas' Regions.
     async fn check_regions(&self, primary: &str, replicas: &[&str]) {
         let key_in = |region: &str| json!({"Arn": self.arn(region), "Region": region});
         let listed: Vec<Value> = replicas.iter().map(|region| key_in(region)).collect();
@@ -244,7 +245,8 @@ async fn the_arn_of_a_related_key_elsewhere_is_the_wrong_key_of_a_ciphertext() {
     family.check(EUROPE, "Decrypt", input, elsewhere).await;
 }
 
-/// AWS finds the key of a ciphertext before it reads the name of one, in Decrypt alone.
+/// In Decrypt, AWS looks up the ciphertext's key before it considers KeyId. So if that key is not
+/// in the Region, no KeyId helps. Other operations do not behave like this.
 #[tokio::test]
 async fn where_the_key_of_a_ciphertext_is_not_no_name_helps() {
     let bench = Bench::new().await;
@@ -278,7 +280,7 @@ async fn where_the_key_of_a_ciphertext_is_not_no_name_helps() {
         "CiphertextBlob": family.encrypt(HOME).await, "KeyId": family.arn(HOME),
     });
     family.check(ASIA, "Decrypt", of_family, denied).await;
-    // A ciphertext that does not count, and another operation.
+    // The rule does not apply to a dry run that ignores the ciphertext, nor to ReEncrypt.
     let elsewhere = ("NotFoundException", "Invalid arn us-east-1");
     let dry = json!({
         "CiphertextBlob": sealed, "KeyId": single, "DryRun": true, "DryRunModifiers": ["IGNORE_CIPHERTEXT"],
@@ -484,7 +486,7 @@ async fn the_primary_moves_and_every_key_knows() {
     family.check_regions(HOME, &[ASIA, EUROPE]).await;
     family.call(HOME, "UpdatePrimaryRegion", to(EUROPE)).await;
     family.check_regions(EUROPE, &[ASIA, HOME]).await;
-    // One key rotates: the primary, where it is now.
+    // Only the new primary key has a rotation timer.
     assert_eq!(waiting(&bench, TimerKind::Rotation), 1);
     let due = [HOME, EUROPE, ASIA].map(|region| family.record(region).next_due().is_some());
     assert_eq!(due, [false, true, false]);
@@ -712,7 +714,8 @@ async fn imported_material_stays_where_it_was_imported() {
     let input = json!({"ReplicaRegion": EUROPE});
     let refusal = ("KMSInvalidStateException", pending.as_str());
     family.check(HOME, "ReplicateKey", input, refusal).await;
-    // As ImportKeyMaterial would have left it, with new material that waits for its rotation.
+    // Set up the record as ImportKeyMaterial would leave it, with new material that waits for its
+    // rotation.
     let material = |number: u8, role| MaterialRecord {
         role,
         expires: Some(Millis(2_000_000_000_000)),
@@ -750,7 +753,8 @@ async fn imported_material_stays_where_it_was_imported() {
     family.call(EUROPE, "ScheduleKeyDeletion", json!({})).await;
     family.call(EUROPE, "CancelKeyDeletion", json!({})).await;
     assert_eq!(family.state(EUROPE).await, "PendingImport");
-    // Nothing has to wait any more for the Region where it was not imported.
+    // Once the replica that lacks the new material is deleted, the rotation no longer waits for its
+    // Region.
     let days = json!({"PendingWindowInDays": 7});
     family.call(EUROPE, "ScheduleKeyDeletion", days).await;
     bench.run(7 * DAY).await;

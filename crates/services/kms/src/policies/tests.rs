@@ -25,7 +25,8 @@ fn statement(effect: &str, action: &str) -> Value {
     })
 }
 
-/// What the root may still do with the key: all but what is `denied`, and replace the policy.
+/// Checks that the account's root can call each sampled operation on `key` except those in
+/// `denied`, and can still replace the key's policy.
 async fn check(bench: &Bench, key: &Value, denied: &[&str]) {
     let answer = async |operation: &str, mut input: Value| {
         input["KeyId"] = key.clone();
@@ -77,7 +78,8 @@ async fn the_root_loses_what_its_key_denies_and_nothing_else() {
     }
 }
 
-/// KMS Developer Guide, "Resource quotas": 32,768 bytes as they are sent. Written out in lines they are more.
+/// KMS Developer Guide, "Resource quotas": the limit of 32,768 bytes applies to the policy as it is
+/// sent. The stored, pretty-printed form is longer, and must still work.
 #[tokio::test]
 async fn the_longest_policy_leaves_its_key_usable() {
     let bench = Bench::new().await;
@@ -134,7 +136,8 @@ async fn a_key_has_one_policy_and_no_other_name_is_one() {
     }
 }
 
-/// AWS says nothing there: see the differences of these operations.
+/// AWS gives no reason in this error. `DIFFERENCES` in `lib.rs` lists that as a difference of these
+/// operations.
 #[tokio::test]
 async fn a_malformed_policy_is_refused_with_what_is_wrong() {
     let bench = Bench::new().await;

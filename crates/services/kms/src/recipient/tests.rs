@@ -4,7 +4,7 @@ use strongroom_aws::text;
 
 use crate::workbench::Bench;
 
-/// Genuine documents are made by the conformance suite.
+/// Only refusals are tested here. The conformance suite tests valid attestation documents.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recipient_must_be_proven() {
     let bench = Bench::new().await;

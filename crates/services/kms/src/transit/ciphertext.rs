@@ -1,5 +1,5 @@
-//! The bytes after `vault:vN:`. They are a KMS ciphertext of the plaintext or, if KMS does not
-//! accept the plaintext's length, an envelope:
+//! The format of a transit ciphertext after its prefix `vault:vN:`. The bytes are a KMS ciphertext
+//! of the plaintext or, if KMS does not accept the plaintext's length, an envelope:
 //!
 //! `02 ‖ length of W (2 bytes) ‖ W ‖ AES-256-GCM(plaintext)`, where W is the encrypted data key.
 //!
@@ -18,13 +18,13 @@ use strongroom_key_protocol::scheme::EncryptionScheme;
 use crate::cipher::Cipher;
 use crate::cryptography::{await_reply, canonical_context};
 
-/// The longest plaintext. Its ciphertext fits in a request in base64.
+/// The longest plaintext, chosen so that its ciphertext, in base64, still fits in a request.
 pub const PLAINTEXT_BYTES_MAX: usize = 512 << 10;
 
 /// The first byte of an envelope. A KMS ciphertext begins with 1.
 const ENVELOPE: u8 = 2;
-/// The first four bytes of a label are not a valid length in a canonical context, so no context can
-/// imitate one.
+/// The labels that are appended to the encryption context. Their first four bytes are not a valid
+/// length in a canonical context, so no context that a client sends can imitate a label.
 const DIRECT_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit v1";
 const ENVELOPE_LABEL: &[u8] = b"\xff\xff\xff\xffstrongroom transit envelope v1";
 /// A fixed nonce is safe, because each data key encrypts only once.

@@ -105,7 +105,8 @@ impl Operation for Rewrap {
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<CipherResponse, Failure> {
-        // The alias was changed between the authorizations of the source and the destination.
+        // The two keys differ only if the alias was changed between the authorization of the source
+        // and that of the destination.
         if request.key_at(0)?.name != request.key_at(1)?.name {
             return Err(Failure::Conflict);
         }
@@ -196,7 +197,9 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
         associated_data: secret_bytes(input.associated_data.as_ref()),
         ciphertext,
     };
-    // The listener sends these bytes only for an imported key, and the alias may have moved since.
+    // The Vault API's listener puts a digest of each of these two inputs into the context, but
+    // sends the bytes themselves only if the key is imported. If the counts differ, it saw a key
+    // that is not imported, and the alias has moved since.
     let sent = [&input.derivation_context, &input.associated_data];
     let digests = input.context.as_ref().map_or(0, |context| context.0.len());
     if sent.into_iter().flatten().count() != digests {

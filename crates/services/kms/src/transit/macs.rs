@@ -31,7 +31,8 @@ structure! {
     }
 }
 
-/// Returns whether `key` is an encryption key that also computes MACs, as every transit key does.
+/// Returns whether `key` is an encryption key that can also compute MACs through the Vault API, as
+/// every key in Vault's transit engine can.
 pub fn derives_macs(key: &KeyRecord) -> bool {
     key.spec == KeySpec::SymmetricDefault && key.key_store.is_none()
 }

@@ -16,10 +16,11 @@ use crate::cryptography::{await_reply, material_in_use, usable_key};
 use crate::key_stores::token_public_key;
 use crate::signing::Verify;
 
-/// The input member of [`VerifyPss`] with the only length of salt to accept, in bytes.
+/// The optional input member of [`VerifyPss`] that demands one salt length, in bytes.
 pub const SALT_LENGTH: &str = "SaltLength";
 
-/// A handler of Verify for a digest, which accepts a salt of any length.
+/// A handler of Verify for a digest. It accepts a salt of any length, unless the request has
+/// [`SALT_LENGTH`].
 pub struct VerifyPss;
 
 impl Operation for VerifyPss {

@@ -1,7 +1,8 @@
-//! Refuses the versions of a key that are below its `min_decryption_version`.
+//! Refuses the *retired* versions of a key: those below its `min_decryption_version`.
 //!
 //! INVARIANT: every operation that selects a material calls [`require_unretired`], so a retired
-//! version works on no port, and for no service that keeps data under the key.
+//! version works through neither the KMS API nor the Vault API, and for no service that keeps data
+//! under the key.
 
 use std::cmp::Ordering;
 
@@ -44,8 +45,9 @@ pub(crate) fn require_unretired(
     Err(refuse_with(KmsException::KmsInvalidState, message))
 }
 
-/// Returns the oldest version that `key` may use. A replica also obeys its primary key, whose
-/// materials it has, and an imported version obeys the key that has the transit key's name.
+/// Returns the oldest version that `key` may use. A replica also obeys the minimum of its primary
+/// key, because it has the same materials. An earlier version that was imported as a separate key
+/// also obeys the minimum of its [`governor`].
 pub(crate) fn minimum(records: &Repository, key: &Key) -> Result<u32, Failure> {
     let mut minimum = own_minimum(key);
     if let Some(regions) = &key.record.multi_region
@@ -67,7 +69,7 @@ pub(crate) fn minimum(records: &Repository, key: &Key) -> Result<u32, Failure> {
 }
 
 /// Requires the permission to disable `key` if `tags` retire versions, and to enable it if they
-/// bring some back. The right to tag, which billing tools have, is not enough. Errors:
+/// allow retired versions again. The right to tag, which billing tools have, is not enough. Errors:
 /// AccessDeniedException.
 pub(crate) fn require_permission(
     call: &Call<'_>,

@@ -54,7 +54,7 @@ pub(super) async fn connect_cluster(
         .clone()
         .unwrap_or_else(|| generate_password(core));
     let pending = ClusterSettings {
-        // The cluster has just accepted the password.
+        // The cluster has just accepted the current password, so it no longer counts as rejected.
         password_state: PasswordState::Supplied,
         next_password: Some(next.clone()),
         ..settings.clone()
@@ -73,7 +73,7 @@ pub(super) async fn connect_cluster(
     }
 }
 
-/// Connects the store with the password that the cluster now has.
+/// Stores `password`, which the cluster now has, and marks the store as connected.
 async fn adopt(
     core: &Core,
     store: &KeyStore,

@@ -35,7 +35,8 @@ pub(super) async fn destroy_token_keys(
     };
     let mut refused = None;
     for discarded in core.records.discarded_hsm_keys(&store.name)? {
-        // The server may have been superseded during this round.
+        // Check again for each key, because a promoted standby may have superseded this server
+        // during the round.
         if !core.may(Activity::Destroy) {
             return Ok(());
         }

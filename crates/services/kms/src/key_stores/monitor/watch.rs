@@ -44,7 +44,8 @@ pub(super) async fn watch_cluster(
     destroy_discarded_keys(core, store, &cluster).await
 }
 
-/// Warns once of each count that lasts two rounds. A login in progress also counts as failed.
+/// Warns about failed logins of `kmsuser`, once for each count. A count must last two rounds,
+/// because the HSM also counts a login that is still in progress as failed.
 fn report_failed_logins(store: &KeyStore, count: u8) {
     let history = store.clients.get::<FailedLogins>();
     let mut history = locked(&history.0);
@@ -66,7 +67,8 @@ async fn destroy_discarded_keys(
 ) -> Result<(), Failure> {
     let mut refused = None;
     for discarded in core.records.discarded_hsm_keys(&store.name)? {
-        // The server may have been superseded during this round.
+        // Check again for each key, because a promoted standby may have superseded this server
+        // during the round.
         if !core.may(Activity::Destroy) {
             return Ok(());
         }

@@ -22,7 +22,7 @@ pub(in crate::key_stores) enum ProxyError {
     Tls(String),
     Timeout,
     InvalidResponse(String),
-    /// The connection broke, or a load balancer answered for the proxy.
+    /// The connection broke, or a load balancer answered in place of the proxy.
     Interrupted(String),
     Refused(ErrorResponse),
     KeyManagersUnavailable,
@@ -44,7 +44,8 @@ impl ProxyError {
         Self::refused(ErrorName::InvalidUriPath)
     }
 
-    /// Returns whether the same request may succeed at once. A throttled one would only add load.
+    /// Returns whether the same request may succeed if it is repeated at once. Throttling does not
+    /// count, because repeating a throttled request would only add load.
     pub(super) fn is_transient(&self) -> bool {
         match self {
             Self::Connect(_) | Self::Interrupted(_) => true,

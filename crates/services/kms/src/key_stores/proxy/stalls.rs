@@ -1,8 +1,8 @@
 //! Limits the cost of an unresponsive proxy. Each timeout closes a connection, so without a limit
 //! every request would begin with a TLS handshake on a thread that other keys need.
 //!
-//! After a timeout, one request for that external key is sent at a time. The others wait within
-//! their own timeout until it gets a response.
+//! After a timeout, the external key is *stalled*: only one request for it, the *probe*, is sent at
+//! a time. The other requests wait, within their own timeout, until a probe gets a response.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -10,7 +10,8 @@ use std::sync::{Arc, Mutex};
 use strongroom_core::threads::sharded::locked;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The most keys that are tracked. The limit on connections still applies to the others.
+/// The most stalled keys that are tracked. Requests for further keys are limited only by the limit
+/// on connections.
 const STALLED_MAX: usize = 4096;
 
 /// The external keys of one store whose last request timed out.
@@ -26,10 +27,12 @@ struct Stall {
 }
 
 impl Stalls {
-    /// Waits until a request may be sent. Keep the result until it ends.
+    /// Waits until a request for `key` may be sent. Keep the returned permit until the request
+    /// ends.
     pub(super) async fn admit(&self, key: &str) -> Option<OwnedSemaphorePermit> {
         let Stall { probe, ended } = locked(&self.0).get(key).cloned()?;
-        // Only a new request becomes the probe, because one that has waited has too little time.
+        // Only a newly arrived request becomes the probe, because a request that has waited has too
+        // little of its timeout left.
         let probe = probe.try_acquire_owned().ok();
         if probe.is_none() {
             let _closed = ended.acquire().await;

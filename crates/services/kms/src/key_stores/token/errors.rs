@@ -27,7 +27,7 @@ impl TokenError {
     pub(crate) fn in_use(self) -> Failure {
         match self.code() {
             Some(Code::CiphertextInvalid) => refuse(KmsException::InvalidCiphertext),
-            // Clients retry this exception.
+            // The failure is transient, and clients retry KeyUnavailableException.
             _ if self.is_transient() => self.into_failure(KmsException::KeyUnavailable),
             _ => self.into_failure(KmsException::KmsInvalidState),
         }

@@ -1,6 +1,6 @@
-//! Spreads requests over connections. The program runs those of one connection in order, so a slow
-//! token needs one connection for each request. With a fast token the round trip costs as much as
-//! the operation, so requests go in batches.
+//! Spreads requests over connections to `strongroom-token`. That program runs the requests of one
+//! connection in order, so a slow token needs one connection for each concurrent request. With a
+//! fast token, the round trip costs as much as the operation, so requests go in batches.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -36,8 +36,8 @@ struct State {
     in_flight: usize,
     senders: usize,
     idle: Vec<Link>,
-    /// The token's time for one request. It follows the fastest recent batch, because the others
-    /// also measure how busy this machine is.
+    /// An estimate of the token's time for one request. It follows the fastest recent batch,
+    /// because the times of slower batches also include the load on this machine.
     request_time: Duration,
 }
 
@@ -50,7 +50,7 @@ struct Request {
 struct Sender {
     queue: Arc<Queue>,
     link: Option<Link>,
-    /// Its share of `State::in_flight`.
+    /// This sender's share of `State::in_flight`.
     taken: usize,
     is_counted: bool,
 }
@@ -71,18 +71,20 @@ impl Queue {
         }
     }
 
-    /// Sends a request, perhaps twice, and returns the body of its reply.
+    /// Sends a request, and returns the body of its reply. The request is sent a second time if a
+    /// reused connection turns out to be closed.
     pub(super) async fn exchange(self: &Arc<Self>, frame: Body) -> Result<Body, TokenError> {
         let (reply, receiver) = oneshot::channel();
         if let Some(sender) = self.push(Request { frame, reply })? {
-            // It starts after the other requests of this turn have been queued.
+            // The sender is a task of its own, so it starts only after the tasks that are already
+            // runnable have queued their requests. Those requests can then share its batch.
             strongroom_workers::spawn(sender.run());
         }
         receiver.await.unwrap_or(Err(TokenError::Closed))
     }
 
-    /// Queues `request`. Returns a new sender to start if the running ones have more than a batch
-    /// each.
+    /// Queues `request`. Returns a new sender to start if there is more than one batch of work for
+    /// each running sender.
     fn push(self: &Arc<Self>, request: Request) -> Result<Option<Sender>, TokenError> {
         let mut state = locked(&self.state);
         if state.waiting.len() >= WAITING_MAX {
@@ -169,11 +171,13 @@ impl Sender {
         !batch.is_empty()
     }
 
-    /// Answers the requests and removes them. The connection is kept only if all were answered.
+    /// Sends the requests of `batch`, and removes each as its reply is delivered. The connection is
+    /// kept only if all were answered.
     async fn deliver(&mut self, batch: &mut VecDeque<Request>) -> Result<(), TokenError> {
         if let Some(link) = self.link.take() {
             match self.deliver_on(link, batch).await {
-                // The program may have restarted since the connection was last used.
+                // `strongroom-token` may have restarted since the connection was last used, so try
+                // again on a new connection.
                 Err(TokenError::Closed) => {}
                 result => return result,
             }
@@ -211,7 +215,7 @@ impl Sender {
 }
 
 impl Drop for Sender {
-    /// A sender is cancelled if its runtime ends.
+    /// Deregisters a sender that did not finish, because it was cancelled when its runtime ended.
     fn drop(&mut self) {
         if self.is_counted {
             let mut state = locked(&self.queue.state);
