@@ -77,13 +77,13 @@ impl From<CallError> for Unsigned {
 /// The audit keys of an unsealed server. [`AuditKeys::refresh`] reloads them from the store.
 pub struct AuditKeys {
     key_process: KeyProcess,
-    held: ArcSwap<Held>,
+    held: ArcSwap<LoadedKeys>,
     /// The records from which `held` was built. The lock also serializes refreshes.
     refreshing: Mutex<Vec<AuditKeyRecord>>,
 }
 
 #[derive(Default)]
-struct Held {
+struct LoadedKeys {
     /// The newest checkpoint key that still has its token.
     checkpoint: Option<CheckpointKey>,
     /// The digest keys, oldest first.
@@ -127,7 +127,7 @@ impl AuditKeys {
                 current.push(key.clone());
             }
         }
-        let held = Held::of(current.clone())?;
+        let held = LoadedKeys::of(current.clone())?;
         *previous = current;
         self.held.store(Arc::new(held));
         Ok(())
@@ -211,7 +211,7 @@ impl AuditKeys {
     }
 }
 
-impl Held {
+impl LoadedKeys {
     fn of(mut records: Vec<AuditKeyRecord>) -> Result<Self, Unreadable> {
         records.sort_by_key(|record| record.created);
         let mut held = Self::default();

@@ -55,11 +55,11 @@ use tokio::sync::oneshot;
 
 use ending::Ending;
 use keeper::{Keeper, Message};
-use known::Known;
+use known::KnownEvents;
 use replacement::Fork;
 use reserve::{Reason, Reserve};
 use signing::Signing;
-use status::Cells;
+use status::SharedStatus;
 use witness::Witness;
 use writer::{Done, Writer};
 
@@ -126,7 +126,7 @@ pub struct AuditLog {
     messages: Option<Arc<mpsc::SyncSender<Message>>>,
     signing: Arc<Signing>,
     shared: Arc<Shared>,
-    known: Mutex<Known>,
+    known: Mutex<KnownEvents>,
     observer: OnceLock<Observer>,
     keeper: Option<JoinHandle<()>>,
 }
@@ -141,7 +141,7 @@ struct Origin {
 /// The state that writers share with the keeper thread.
 struct Shared {
     writer: Mutex<Writer>,
-    cells: Arc<Cells>,
+    cells: Arc<SharedStatus>,
     /// The queued records. Those that a runtime's ready tasks queue before the writing task gets to
     /// run form a batch, and are written together. Each worker thread has its own batch, and all
     /// other threads share one more.
@@ -191,7 +191,7 @@ impl AuditLog {
             None => Chain::new(env.random_bytes()),
         };
         let id = chain.writer();
-        let cells = Arc::new(Cells::new(Arc::clone(&env.clock)));
+        let cells = Arc::new(SharedStatus::new(Arc::clone(&env.clock)));
         let now = env.clock.now();
         let segment = opening::first_segment(folder, &ending, &mut chain, &mut reserve, now)?;
         cells.begin(chain.sequence(), ending.last_checkpoint, reserve.state());
@@ -227,7 +227,7 @@ impl AuditLog {
             messages: Some(sender),
             signing,
             shared,
-            known: Mutex::new(Known::new(ending.event_ids)),
+            known: Mutex::new(KnownEvents::new(ending.event_ids)),
             observer: OnceLock::new(),
             keeper: Some(keeper),
         })
@@ -463,7 +463,7 @@ impl AuditLog {
     }
 
     /// Returns whether `payload` is a record within the size limit.
-    pub(crate) fn takes(payload: &[u8]) -> bool {
+    pub(crate) fn fits_size_limit(payload: &[u8]) -> bool {
         let is_record = PayloadKind::of(payload) == Some(PayloadKind::Record);
         is_record && payload.len() <= PAYLOAD_BYTES_MAX
     }
@@ -530,8 +530,8 @@ impl AuditLog {
     }
 
     /// Sets the number of unreadable outbox entries that the status reports.
-    pub(crate) fn set_passed_over(&self, entries: u64) {
-        self.shared.cells.set_passed_over(entries);
+    pub(crate) fn set_unreadable_entries(&self, entries: u64) {
+        self.shared.cells.set_unreadable_entries(entries);
     }
 
     /// Returns the current status of the log.
@@ -552,7 +552,7 @@ impl AuditLog {
         claim: Claim,
         arrival: Arrival,
     ) -> Result<oneshot::Receiver<Result<(), NotWritten>>, NotWritten> {
-        if !Self::takes(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
+        if !Self::fits_size_limit(&payload) || !self.shared.cells.enter_queue(WAITING_MAX) {
             return Err(NotWritten);
         }
         if let Some(observe) = self.observer.get() {
@@ -574,7 +574,7 @@ impl AuditLog {
         Ok(wait)
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, KnownEvents> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -63,7 +63,7 @@ pub async fn empty(state: &State, log: &AuditLog, outbox: &Outbox) -> Result<(),
         let mut readable = Vec::new();
         for entry in page.entries {
             match Record::decode(&entry.payload) {
-                Ok(record) if AuditLog::takes(&entry.payload) => {
+                Ok(record) if AuditLog::fits_size_limit(&entry.payload) => {
                     readable.push((record.time, entry))
                 }
                 _ => damaged.note(entry.event_id.into_bytes()),
@@ -82,7 +82,7 @@ pub async fn empty(state: &State, log: &AuditLog, outbox: &Outbox) -> Result<(),
         }
     }
     let count = u64::try_from(damaged.0.len()).unwrap_or(u64::MAX);
-    log.set_passed_over(count);
+    log.set_unreadable_entries(count);
     Ok(())
 }
 

@@ -53,7 +53,7 @@ pub fn input(service: &Service, model: &Model, json: &Json<'_>) -> Value {
 
 /// Returns the recordable part of `json`, a value of the shape `model`.
 pub fn parameters(model: &Model, json: &Json<'_>) -> Value {
-    value(model, json, Names::Small).unwrap_or_else(|| Value::Object(Vec::new()))
+    value(model, json, Names::LowerCamelCase).unwrap_or_else(|| Value::Object(Vec::new()))
 }
 
 /// Returns the recordable part of a response. Use it only for shapes without secrets, because it

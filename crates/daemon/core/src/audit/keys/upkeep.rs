@@ -42,10 +42,10 @@ pub async fn maintain_checkpoint_keys(
     health: &Board,
 ) -> Result<(), Failure> {
     let lead = state.lead();
-    let found = Found::read(state, keys)?;
-    let current = found.newest(AuditKeyUse::Checkpoints, |_| true);
-    if lead.is_some() && !signs(state, current).await? {
-        make(state, keys, &found, AuditKeyUse::Checkpoints, current).await?;
+    let stored_keys = StoredKeys::read(state, keys)?;
+    let current = stored_keys.newest(AuditKeyUse::Checkpoints, |_| true);
+    if lead.is_some() && !can_sign(state, current).await? {
+        create_key(state, keys, &stored_keys, AuditKeyUse::Checkpoints, current).await?;
     }
     let keys = state.records.readable_audit_keys()?.records;
     let (job, error) = ("the public keys in audit/keys", publish(&keys, log).err());
@@ -59,22 +59,22 @@ pub async fn maintain_digest_keys(state: &State, keys: &AuditKeys) -> Result<(),
     let Some(_lead) = state.lead() else {
         return Ok(());
     };
-    let found = Found::read(state, keys)?;
+    let stored_keys = StoredKeys::read(state, keys)?;
     let now = state.env.clock.now();
     let soon = now.plus(DIGEST_KEY_LEFT);
-    let current = found.newest(AuditKeyUse::Digests, |key| {
+    let current = stored_keys.newest(AuditKeyUse::Digests, |key| {
         UnixMillis::from(key.created) <= now && end_of(key).is_some_and(|end| soon < end)
     });
-    if !signs(state, current).await? {
-        make(state, keys, &found, AuditKeyUse::Digests, current).await?;
+    if !can_sign(state, current).await? {
+        create_key(state, keys, &stored_keys, AuditKeyUse::Digests, current).await?;
     }
     delete_expired_tokens(state, keys).await
 }
 
 /// A snapshot of the stored keys.
-struct Found(Vec<Stored<AuditKeyRecord>>);
+struct StoredKeys(Vec<Stored<AuditKeyRecord>>);
 
-impl Found {
+impl StoredKeys {
     fn read(state: &State, keys: &AuditKeys) -> Result<Self, Failure> {
         keys.refresh(&state.records)?;
         Ok(Self(state.records.readable_audit_keys()?.records))
@@ -93,16 +93,20 @@ impl Found {
     }
 
     /// Returns the digest key to delete if the store already has the maximum number of audit keys:
-    /// the oldest digest key, preferring those that can no longer sign. It is never `lost`, the key
-    /// that is being replaced.
-    fn surplus(&self, lost: Option<&Stored<AuditKeyRecord>>) -> Option<&Stored<AuditKeyRecord>> {
+    /// the oldest digest key, preferring those that can no longer sign. It is never the key
+    /// `replaced`.
+    fn surplus(
+        &self,
+        replaced: Option<&Stored<AuditKeyRecord>>,
+    ) -> Option<&Stored<AuditKeyRecord>> {
         if self.0.len() < AUDIT_KEYS_MAX {
             return None;
         }
-        let is_lost = |key: &AuditKeyRecord| lost.is_some_and(|lost| lost.record.id == key.id);
+        let is_replaced =
+            |key: &AuditKeyRecord| replaced.is_some_and(|replaced| replaced.record.id == key.id);
         let keys = self.0.iter();
         keys.filter(|stored| stored.record.signs == AuditKeyUse::Digests)
-            .filter(|stored| !is_lost(&stored.record))
+            .filter(|stored| !is_replaced(&stored.record))
             .min_by_key(|stored| (stored.record.token.is_some(), stored.record.created))
     }
 }
@@ -114,7 +118,7 @@ fn end_of(key: &AuditKeyRecord) -> Option<UnixMillis> {
 /// Returns whether `key` exists and the key process accepts its token. The key process refuses a
 /// token that is encrypted under a retired domain key, as in a store that was restored from an old
 /// copy.
-async fn signs(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bool, Failure> {
+async fn can_sign(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bool, Failure> {
     let Some(token) = key.and_then(|stored| stored.record.token.as_deref()) else {
         return Ok(false);
     };
@@ -125,21 +129,21 @@ async fn signs(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result<bo
     }
 }
 
-/// Creates a key, and removes the unusable token of `lost`, the key that it replaces.
-async fn make(
+/// Creates a key, and removes the unusable token of the key `replaced`.
+async fn create_key(
     state: &State,
     keys: &AuditKeys,
-    found: &Found,
+    stored_keys: &StoredKeys,
     signs: AuditKeyUse,
-    lost: Option<&Stored<AuditKeyRecord>>,
+    replaced: Option<&Stored<AuditKeyRecord>>,
 ) -> Result<(), Failure> {
     let _making = state.making_token();
     let record = generate(state, signs).await?;
     let mut changes = Changes::default().put_audit_key(Expect::Absent, &record);
-    if let Some(lost) = lost {
-        changes = changes.put_audit_key(Expect::At(lost.version), &without_token(lost));
+    if let Some(replaced) = replaced {
+        changes = changes.put_audit_key(Expect::At(replaced.version), &without_token(replaced));
     }
-    if let Some(surplus) = found.surplus(lost) {
+    if let Some(surplus) = stored_keys.surplus(replaced) {
         changes = changes.delete_audit_key(surplus);
     }
     state.records.commit(changes).await?;

@@ -10,12 +10,12 @@ use super::EventIds;
 const KNOWN_MAX: usize = 65_536;
 
 /// Event ids of records that the log holds.
-pub(super) struct Known {
+pub(super) struct KnownEvents {
     at_start: EventIds,
     moved: EventIds,
 }
 
-impl Known {
+impl KnownEvents {
     /// Starts with the event IDs that were found at the end of the log.
     pub(super) fn new(at_start: EventIds) -> Self {
         Self {

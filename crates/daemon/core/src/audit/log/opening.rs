@@ -31,7 +31,7 @@ pub(super) fn first_segment(
     now: UnixMillis,
 ) -> io::Result<Segment> {
     let last = || Segment::resume(folder, ending.last_number, ending.intact_length?).ok();
-    if let Some(mut segment) = last().filter(|last| reserve.keeps(last)) {
+    if let Some(mut segment) = last().filter(|last| reserve.must_continue_in(last)) {
         reserve.retake(&mut segment, 0);
         return Ok(segment);
     }

@@ -109,7 +109,7 @@ impl Reserve {
 
     /// Returns whether a starting server should go on writing to `last`, because the disk is too
     /// full to give up the reserve of `last` for a new segment.
-    pub(super) fn keeps(&self, last: &Segment) -> bool {
+    pub(super) fn must_continue_in(&self, last: &Segment) -> bool {
         last.held() >= STEP_BYTES_MIN && !self.allows(Reason::Routine, last.folder())
     }
 
@@ -131,7 +131,7 @@ impl Reserve {
             Claim::Sealing => self.floor / 4,
             Claim::Pruning => 0,
         };
-        segment.hold(left.saturating_add(bytes as u64), 0)
+        segment.preallocate(left.saturating_add(bytes as u64), 0)
     }
 
     /// Notes that a record with this `claim` was appended to `segment`. If the reserve was whole,
@@ -156,7 +156,7 @@ impl Reserve {
         let step = (self.bytes / 64).max(STEP_BYTES_MIN);
         self.prepare_next(segment.folder())
             && (segment.held() >= self.bytes
-                || segment.hold(self.bytes + step, MARGIN_BYTES).is_ok())
+                || segment.preallocate(self.bytes + step, MARGIN_BYTES).is_ok())
     }
 
     /// Allocates the whole reserve. If the disk lacks room for that, it allocates up to `released`
@@ -169,7 +169,7 @@ impl Reserve {
         let wanted = segment.held().saturating_add(released.min(free));
         // This fails if another program has taken the space first. The error is ignored, because
         // the state is derived below from the space that the segment has.
-        let _ = segment.hold(wanted.min(self.bytes), 0);
+        let _ = segment.preallocate(wanted.min(self.bytes), 0);
         self.enter(match self.admit(segment, 1, Claim::Ordinary) {
             Ok(()) => ReserveState::InUse,
             Err(_) => ReserveState::UsedUp,

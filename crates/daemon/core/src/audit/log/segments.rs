@@ -196,7 +196,7 @@ impl Segment {
     }
 
     /// Extends the preallocated space to `bytes`, if that leaves `margin` bytes of the disk free.
-    pub(super) fn hold(&mut self, bytes: u64, margin: u64) -> io::Result<()> {
+    pub(super) fn preallocate(&mut self, bytes: u64, margin: u64) -> io::Result<()> {
         space::allocate(&self.file, self.end.offset, self.held(), bytes, margin)?;
         self.allocated = self.allocated.max(self.end.offset.saturating_add(bytes));
         Ok(())

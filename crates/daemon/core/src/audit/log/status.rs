@@ -55,7 +55,7 @@ impl From<&Checkpoint> for LastCheckpoint {
 }
 
 /// The atomics in which writers publish the status.
-pub(super) struct Cells {
+pub(super) struct SharedStatus {
     clock: Arc<dyn Clock>,
     queue: AtomicUsize,
     /// Monotonic milliseconds plus one, or 0 if all records are synced.
@@ -71,7 +71,7 @@ pub(super) struct Cells {
     has_lost_end: AtomicBool,
 }
 
-impl Cells {
+impl SharedStatus {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
             clock,
@@ -149,7 +149,7 @@ impl Cells {
         }
     }
 
-    pub(super) fn set_passed_over(&self, entries: u64) {
+    pub(super) fn set_unreadable_entries(&self, entries: u64) {
         self.passed_over.store(entries, Ordering::Relaxed);
     }
 

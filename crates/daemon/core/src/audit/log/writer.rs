@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use super::reserve::{Claim, Reason, Reserve};
 use super::segments::Segment;
 use super::space::is_full;
-use super::status::Cells;
+use super::status::SharedStatus;
 use super::witness::End;
 use super::{Durability, Entry, LastCheckpoint, NotWritten, ReserveState};
 
@@ -39,7 +39,7 @@ pub(super) struct Writer {
     interner: Interner,
     rollover: Rollover,
     reserve: Reserve,
-    cells: Arc<Cells>,
+    cells: Arc<SharedStatus>,
     /// The number of records that the last checkpoint covers.
     signed: u64,
     /// The end of the bytes that are on the disk.
@@ -92,7 +92,7 @@ impl Writer {
         chain: Chain,
         signed: u64,
         reserve: Reserve,
-        cells: Arc<Cells>,
+        cells: Arc<SharedStatus>,
     ) -> Self {
         let mut writer = Self {
             durable: End::of(&chain, segment.end()),
@@ -261,7 +261,7 @@ impl Writer {
         self.segment.sync();
         // Check now that the segment is still in place, because later checks examine only the open
         // segment.
-        self.check_place();
+        self.check_segment_file();
         if self.is_displaced
             && let Err(error) = make_folder(self.segment.folder())
         {
@@ -301,7 +301,7 @@ impl Writer {
 
     /// See [`AuditLog::leave_displaced_segment`](super::AuditLog::leave_displaced_segment).
     pub(super) fn leave_displaced_segment(&mut self) -> bool {
-        self.check_place();
+        self.check_segment_file();
         let is_displaced = self.is_displaced;
         if is_displaced {
             self.begin_segment(Reason::Unusable);
@@ -312,7 +312,7 @@ impl Writer {
     /// Checks that the segment's name still leads to the open file, and that the file ends with the
     /// last frame that was written. If the file cannot be examined now, the state stays unchanged,
     /// because that is no proof of a loss.
-    fn check_place(&mut self) {
+    fn check_segment_file(&mut self) {
         let end = self.end();
         let Ok(is_whole) = end.is_in(self.segment.folder()) else {
             return;

@@ -20,7 +20,7 @@ const POLICY_VALUES_MAX: usize = 512;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Names {
     /// The API's name with a lower-case first letter.
-    Small,
+    LowerCamelCase,
     /// The name as it is sent in an HTTP header, a query parameter or an XML document.
     AsSent,
 }
@@ -30,14 +30,14 @@ impl Names {
     pub(super) fn of(service: &Service) -> Self {
         match service.name {
             SIGNING_NAME => Self::AsSent,
-            _ => Self::Small,
+            _ => Self::LowerCamelCase,
         }
     }
 
     /// Returns the recorded form of a list of the shape `model`. In XML a list of one item looks
     /// like a single element, so S3 records that item without a list.
     pub(super) fn list(self, model: &Model, items: Vec<Value>) -> Value {
-        if self == Self::Small {
+        if self == Self::LowerCamelCase {
             return Value::List(items);
         }
         let items = match <[Value; 1]>::try_from(items) {
@@ -53,7 +53,7 @@ impl Names {
     /// Returns the recorded name and value of `member`, in a structure of the shape `model`.
     pub(super) fn member(self, model: &Model, member: &Member, value: Value) -> (String, Value) {
         match (self, member.name) {
-            (Self::Small, name) => (small(name), value),
+            (Self::LowerCamelCase, name) => (lower_camel_case(name), value),
             (Self::AsSent, "Bucket") => ("bucketName".to_owned(), value),
             (Self::AsSent, "Policy") => ("bucketPolicy".to_owned(), policy(value)),
             (Self::AsSent, name) => (wire::name_as_sent(model.name, name).to_owned(), value),
@@ -61,7 +61,7 @@ impl Names {
     }
 }
 
-fn small(member: &str) -> String {
+fn lower_camel_case(member: &str) -> String {
     if let Some((_, renamed)) = RENAMED.iter().find(|(known, _)| *known == member) {
         return (*renamed).to_owned();
     }
@@ -76,12 +76,12 @@ fn small(member: &str) -> String {
 fn policy(text: Value) -> Value {
     let json = text.as_text().and_then(|text| {
         let json = json::parse(text.as_bytes()).ok()?;
-        told(&json, POLICY_DEPTH_MAX, &mut { POLICY_VALUES_MAX })
+        to_recorded_value(&json, POLICY_DEPTH_MAX, &mut { POLICY_VALUES_MAX })
     });
     json.unwrap_or(text)
 }
 
-fn told(json: &Json<'_>, depth: usize, left: &mut usize) -> Option<Value> {
+fn to_recorded_value(json: &Json<'_>, depth: usize, left: &mut usize) -> Option<Value> {
     *left = left.checked_sub(1)?;
     match json {
         Json::Null => None,
@@ -93,14 +93,16 @@ fn told(json: &Json<'_>, depth: usize, left: &mut usize) -> Option<Value> {
         Json::String(text) => Some(text.as_ref().into()),
         Json::Array(items) => {
             let depth = depth.checked_sub(1)?;
-            let items = items.iter().map(|item| told(item, depth, left));
+            let items = items
+                .iter()
+                .map(|item| to_recorded_value(item, depth, left));
             items.collect::<Option<_>>().map(Value::List)
         }
         Json::Object(members) => {
             let depth = depth.checked_sub(1)?;
-            let members = members
-                .iter()
-                .map(|(name, value)| Some((name.to_string(), told(value, depth, left)?)));
+            let members = members.iter().map(|(name, value)| {
+                Some((name.to_string(), to_recorded_value(value, depth, left)?))
+            });
             members.collect::<Option<_>>().map(Value::Object)
         }
     }
