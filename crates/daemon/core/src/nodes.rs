@@ -159,7 +159,7 @@ pub struct Nodes {
     is_duplicate: AtomicBool,
     /// The nodes whose answers this node does not need until etcd is back, because an operator has
     /// run `strongroom node serve-read-only`.
-    excused: Mutex<Option<BTreeSet<NodeId>>>,
+    waived_nodes: Mutex<Option<BTreeSet<NodeId>>>,
     /// Whether the last check found that etcd's history does not continue the copy.
     is_stranded: AtomicBool,
     is_leaving: AtomicBool,
@@ -301,7 +301,7 @@ impl Nodes {
             ownership: Mutex::new(Ownership::Unknown),
             instances: Mutex::default(),
             is_duplicate: AtomicBool::new(false),
-            excused: Mutex::default(),
+            waived_nodes: Mutex::default(),
             is_stranded: AtomicBool::new(false),
             is_leaving: AtomicBool::new(false),
             drains: AtomicUsize::new(0),

@@ -92,7 +92,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         vacancy = (is_vacant && !is_leading).then(|| vacancy.unwrap_or(now));
         let is_overdue = vacancy.is_some() && !is_recent(vacancy, nodes.scaled(LEADER_WAIT_MAX));
         let problem = fault.map(Problem::from);
-        let problem = problem.or_else(|| is_overdue.then(|| Problem::passing(NO_LEADER)));
+        let problem = problem.or_else(|| is_overdue.then(|| Problem::transient(NO_LEADER)));
         nodes.set_problem(|problems| &mut problems.election, problem);
     }
 }

@@ -30,7 +30,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         // Once etcd answers again, the regular check against etcd reports any problem and its
         // remedy.
         let obstacle = obstacle.filter(|_| nodes.is_without_store());
-        let problem = obstacle.map(Problem::passing);
+        let problem = obstacle.map(Problem::transient);
         nodes.set_problem(|problems| &mut problems.failsafe, problem);
     }
 }
@@ -53,12 +53,12 @@ impl Nodes {
     /// Lets this node serve without hearing from the nodes `missing`, until etcd answers. Those
     /// nodes may make changes that this node never sees.
     pub fn serve_read_only(&self, missing: BTreeSet<NodeId>) {
-        *locked(&self.excused) = Some(missing);
+        *locked(&self.waived_nodes) = Some(missing);
     }
 
     /// Undoes [`Nodes::serve_read_only`], if it applies.
     pub fn end_read_only(&self) {
-        if locked(&self.excused).take().is_some() {
+        if locked(&self.waived_nodes).take().is_some() {
             // End the lease that the override allowed, because a leader may acknowledge changes
             // without waiting for it to expire.
             self.end_lease();
@@ -79,8 +79,8 @@ impl Nodes {
     fn renew_from_peers(&self) -> Result<(), String> {
         // The lock is held until the lease is renewed, so that no renewal can follow the end of an
         // operator's override.
-        let excused = locked(&self.excused);
-        if !self.options.serves_without_store && excused.is_none() {
+        let waived_nodes = locked(&self.waived_nodes);
+        if !self.options.serves_without_store && waived_nodes.is_none() {
             return Err(format!(
                 "[cluster] serve_without_etcd is off; repair etcd, or {OVERRIDE}"
             ));
@@ -108,7 +108,10 @@ impl Nodes {
                     member.name
                 ));
             }
-            if excused.as_ref().is_some_and(|it| it.contains(&member.id)) {
+            if waived_nodes
+                .as_ref()
+                .is_some_and(|it| it.contains(&member.id))
+            {
                 continue;
             }
             oldest = oldest.min(peer.last_answer);
@@ -118,7 +121,7 @@ impl Nodes {
         }
         // Changes wait only for nodes that the roster marks as present, so in any other state this
         // node could miss an acknowledged change.
-        if own.state != MemberState::Present && excused.is_none() {
+        if own.state != MemberState::Present && waived_nodes.is_none() {
             return Err(format!(
                 "this node was stopped or absent when etcd failed; repair etcd, or {OVERRIDE}"
             ));
@@ -132,7 +135,7 @@ impl Nodes {
         }
         if let Some(oldest) = oldest {
             self.extend_lease(oldest, index, |own| {
-                own.state == MemberState::Present || excused.is_some() && own.has_joined()
+                own.state == MemberState::Present || waived_nodes.is_some() && own.has_joined()
             });
         }
         Ok(())

@@ -75,7 +75,7 @@ impl Nodes {
                 &self.why_not_serving(),
             ));
         }
-        if locked(&self.excused).is_some() {
+        if locked(&self.waived_nodes).is_some() {
             findings.push(Condition::NodeReadOnly.found(
                 "this node serves by `strongroom node serve-read-only`, and does not see \
                  revocations that missing nodes have or make",

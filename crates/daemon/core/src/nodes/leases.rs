@@ -108,8 +108,8 @@ impl Nodes {
         let confirmed = timeout(self.scaled(CONFIRM_TIMEOUT), self.replica.confirm()).await;
         let confirmation = match confirmed {
             Ok(Err(Fault::Empty)) if self.id() == FIRST_NODE && self.index() == 0 => {
-                self.found().await?;
-                return Err(Problem::passing("the cluster is being created"));
+                self.create_cluster().await?;
+                return Err(Problem::transient("the cluster is being created"));
             }
             // The server that moved the store may already be making changes.
             Ok(Err(Fault::Moved)) => {
@@ -137,7 +137,7 @@ impl Nodes {
             Ok(Ok(confirmation)) => confirmation,
             Err(_) => {
                 self.set_store_silent(true);
-                return Err(Problem::passing(
+                return Err(Problem::transient(
                     "etcd is not responding; check that a majority of its members are running, and that this node can reach them",
                 ));
             }
@@ -183,11 +183,11 @@ impl Nodes {
     fn explain_lag(&self) -> Problem {
         match (self.replica.lag(), self.missing_seal()) {
             (Some(fault), _) => self.note_fault(fault),
-            (None, Some(_)) => Problem::passing(
+            (None, Some(_)) => Problem::transient(
                 "this node lacks the current hsm.seal; if this persists, copy it from another node, \
                  and restart with the secret of a current slot",
             ),
-            (None, None) => Problem::passing("this node is catching up with etcd"),
+            (None, None) => Problem::transient("this node is catching up with etcd"),
         }
     }
 

@@ -68,7 +68,7 @@ async fn accept_all(nodes: &Arc<Nodes>) -> io::Result<()> {
             }
             Some(shaken) = handshakes.join_next() => {
                 if let Ok(Some(stream)) = shaken && connections.len() < CONNECTIONS_MAX {
-                    connections.spawn(converse(Arc::clone(nodes), stream));
+                    connections.spawn(serve_connection(Arc::clone(nodes), stream));
                 }
             }
             Some(_) = connections.join_next() => {}
@@ -82,7 +82,7 @@ async fn handshake(acceptor: TlsAcceptor, stream: TcpStream) -> Option<TlsStream
     accepted.ok()?.ok()
 }
 
-async fn converse(nodes: Arc<Nodes>, stream: TlsStream<TcpStream>) {
+async fn serve_connection(nodes: Arc<Nodes>, stream: TlsStream<TcpStream>) {
     let keys = stream.get_ref().1.peer_certificates();
     let Some(key) = keys.and_then(<[_]>::first).map(|key| key.to_vec()) else {
         return;

@@ -119,7 +119,7 @@ impl Leave {
 impl Joiner<'_> {
     /// Validates the request, withdraws any earlier invitation for this node, and returns the new
     /// invitation's name.
-    fn make_room(self, roster: &mut Roster) -> Result<String, String> {
+    fn prepare_invitation(self, roster: &mut Roster) -> Result<String, String> {
         let mut revoked = roster.revoked.iter().flatten();
         if revoked.any(|id| id == self.credential) {
             return Err(
@@ -228,7 +228,7 @@ pub(super) async fn mark_absent(nodes: Arc<Nodes>) {
 
 impl Nodes {
     /// Makes the cluster's first commit in etcd, with this node as the only member.
-    pub(super) async fn found(&self) -> Result<(), Fault> {
+    pub(super) async fn create_cluster(&self) -> Result<(), Fault> {
         let invited = invited(self.id(), Vec::new(), None);
         let roster = Roster {
             members: vec![self.enrollment().applied_to(&invited)],
@@ -257,7 +257,7 @@ impl Nodes {
         let expires = now.plus(INVITATION_TIME);
         let id = self.change_roster(|roster| {
             roster.prune(now.0);
-            let name = joiner.map(|it| it.make_room(roster)).transpose()?;
+            let name = joiner.map(|it| it.prepare_invitation(roster)).transpose()?;
             let counted = roster.members.iter();
             if counted.filter(|it| it.state != MemberState::Retired).count() >= MEMBERS_MAX {
                 return Err(format!(
@@ -355,7 +355,7 @@ impl Nodes {
     pub async fn leave(&self) {
         self.stop_serving();
         let telling = async {
-            while let Some(leave) = self.farewell()
+            while let Some(leave) = self.leave_message()
                 && let Ok(index) = self.ask_leader(&leave).await
             {
                 // Wait for the commit of this change, because `strongroom move` needs a copy of the
@@ -373,7 +373,7 @@ impl Nodes {
         self.stop();
     }
 
-    fn farewell(&self) -> Option<Leave> {
+    fn leave_message(&self) -> Option<Leave> {
         let roster = self.roster();
         let own = roster.member(self.id())?;
         let state_changes = own.state_changes;
@@ -418,7 +418,7 @@ impl Nodes {
             _ => {}
         }
         let reply = self.ask_leader(&enroll).await.map_err(|error| {
-            Problem::passing(format!(
+            Problem::transient(format!(
                 "this node cannot reach a leader to be admitted: {error}; check the firewall and [cluster] listen and advertise, and unseal another node"
             ))
         })?;

@@ -109,7 +109,7 @@ impl Nodes {
             if let Some(leader) = self.leader() {
                 let reply = tokio::select! {
                     reply = self.send(leader, M::KIND, encode(message)) => reply,
-                    () = self.outlast(leader) => Err(LinkError::Lost),
+                    () = self.wait_until_replaced(leader) => Err(LinkError::Lost),
                 };
                 match reply {
                     Ok(reply) => {
@@ -206,7 +206,7 @@ impl Nodes {
     }
 
     /// Completes a while after another node has taken over from `leader`.
-    async fn outlast(&self, leader: NodeId) {
+    async fn wait_until_replaced(&self, leader: NodeId) {
         let mut progress = self.replica.subscribe();
         let _replaced = progress
             .wait_for(|it| it.leader != Some(leader))

@@ -91,7 +91,7 @@ impl Nodes {
             // could miss. It must therefore not keep this node from serving reads.
             Err(Obstacle::Store(SharedError::Full(_))) if self.has_sought_original() => Ok(()),
             Err(Obstacle::Waiting | Obstacle::Store(SharedError::Full(_))) => {
-                Err(Problem::passing(WAITING))
+                Err(Problem::transient(WAITING))
             }
             Err(Obstacle::Duplicate) => {
                 self.become_duplicate();

@@ -111,7 +111,7 @@ impl Message for Describe {
 }
 
 impl Problem {
-    pub(super) fn passing(text: impl Into<String>) -> Self {
+    pub(super) fn transient(text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
             is_lasting: false,
@@ -122,7 +122,7 @@ impl Problem {
     pub(super) fn lasting(text: impl Into<String>) -> Self {
         Self {
             is_lasting: true,
-            ..Self::passing(text)
+            ..Self::transient(text)
         }
     }
 
@@ -137,7 +137,7 @@ impl Problem {
 impl From<Fault> for Problem {
     fn from(fault: Fault) -> Self {
         match fault {
-            _ if fault.is_transient() => Self::passing(fault.to_string()),
+            _ if fault.is_transient() => Self::transient(fault.to_string()),
             Fault::Shared(_) | Fault::Copy(_) => Self::lasting(fault.to_string()),
             _ => Self::history_lost(fault.to_string()),
         }

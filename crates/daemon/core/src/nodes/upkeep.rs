@@ -57,7 +57,7 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
             Some(revision) => shared.compact(revision).await.err(),
             None => None,
         };
-        let problem = failure.map(|error| Problem::passing(error.to_string()));
+        let problem = failure.map(|error| Problem::transient(error.to_string()));
         nodes.set_problem(|problems| &mut problems.compaction, problem);
     }
 }

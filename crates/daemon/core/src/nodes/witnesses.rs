@@ -46,7 +46,7 @@ impl Nodes {
         }
         *locked(&self.last_confirmed) = Some(now);
         match has_gap {
-            true => Err(Problem::passing(
+            true => Err(Problem::transient(
                 "checking again with the other nodes that etcd has lost no changes",
             )),
             false => Ok(()),
@@ -81,7 +81,7 @@ impl Nodes {
         // Ask every node first, because even a node that the majority does not need may know of
         // lost commits.
         if others.iter().any(|(_, peer)| !peer.was_asked) {
-            return Err(Problem::passing(
+            return Err(Problem::transient(
                 "the other nodes have not been contacted yet",
             ));
         }
@@ -90,7 +90,7 @@ impl Nodes {
             return Ok(());
         }
         let names: Vec<_> = silent.iter().map(|(it, _)| it.name.as_str()).collect();
-        Err(Problem::passing(format!(
+        Err(Problem::transient(format!(
             "only other nodes can confirm that etcd has lost no changes, and these do not respond: \
              {}; start and unseal them, or if they are gone and etcd was not restored from a \
              snapshot, run `strongroom node resume`",
