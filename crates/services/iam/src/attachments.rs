@@ -49,7 +49,7 @@ impl<I: NamesPolicyArn<Record: Holder>> Operation for AttachPolicy<I> {
         if attached.contains(&reference) {
             return Ok(NoOutput);
         }
-        let max = quotas::iam::most(call.core.quotas(), I::Record::ATTACHED_QUOTA);
+        let max = quotas::iam::limit(call.core.quotas(), I::Record::ATTACHED_QUOTA);
         if attached.len() >= max {
             return Err(over_quota(I::Record::ATTACHED_QUOTA, max));
         }

@@ -350,7 +350,7 @@ async fn require_room<S: Subject>(call: &Call<'_>, name: &str) -> Result<(), Fai
 
 /// Refuses one more than an account may have. Errors: LimitExceeded.
 async fn require_within_quota<S: Subject>(call: &Call<'_>) -> Result<(), Failure> {
-    let max = quotas::iam::most(call.core.quotas(), S::PER_ACCOUNT_QUOTA);
+    let max = quotas::iam::limit(call.core.quotas(), S::PER_ACCOUNT_QUOTA);
     if pages::count::<S>(call, max).await? < max {
         return Ok(());
     }

@@ -68,7 +68,7 @@ pub(super) fn accept_trust(
     call: &Call<'_>,
     document: &PolicyDocumentType,
 ) -> Result<String, Failure> {
-    let max = quotas::iam::most(call.core.quotas(), "ACLSizePerRole");
+    let max = quotas::iam::limit(call.core.quotas(), "ACLSizePerRole");
     documents::require_size(document.as_str(), "ACLSizePerRole", max)?;
     let policy = documents::read(document.as_str(), Grammar::Trust)?;
     let bound = bind_or_name(call.core, &policy, call.caller.partition())?;

@@ -96,7 +96,7 @@ async fn belongings(call: &Call<'_>) -> Result<[(SummaryKeyType, usize); 6], Fai
     let in_use = devices.iter().filter(|device| device.holder.is_some());
     let profiles = pages::count::<InstanceProfileRecord>(call, usize::MAX).await?;
     let most_profiles =
-        quotas::iam::most(call.core.quotas(), InstanceProfileRecord::PER_ACCOUNT_QUOTA);
+        quotas::iam::limit(call.core.quotas(), InstanceProfileRecord::PER_ACCOUNT_QUOTA);
     Ok([
         (SummaryKeyType::InstanceProfiles, profiles),
         (SummaryKeyType::InstanceProfilesQuota, most_profiles),

@@ -30,7 +30,7 @@ use crate::usage::turns::{Deadline, SHARD_ENTRIES_DEFERRED_MAX, Turns};
 pub use deferred::load as load_deferred;
 
 /// The time between two flushes.
-pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(30);
+pub const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
 /// The maximum number of buffered keys in a shard. Uses of further keys are dropped.
 const SHARD_KEYS_MAX: usize = SHARD_ENTRIES_DEFERRED_MAX + 4_096;
 /// A shard of this size starts a flush at the next tick.
@@ -253,7 +253,7 @@ impl<U: Usage> LastUses<U> {
     fn is_due(&self, now: Instant) -> bool {
         let mut flushed = locked(&self.flushed);
         let last = *flushed.get_or_insert(now);
-        let is_due = now.since(last) >= FLUSH_SECONDS_MAX
+        let is_due = now.since(last) >= FLUSH_INTERVAL
             || self.shard_sizes().any(|size| size >= SHARD_KEYS_HIGH);
         if is_due {
             *flushed = Some(now);

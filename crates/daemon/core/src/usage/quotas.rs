@@ -38,7 +38,7 @@ pub enum Defaults {
 pub struct Quotas {
     requests: Requests,
     resources: Resources,
-    iam: iam::Given,
+    iam: iam::Configured,
     keys: Keys,
     /// The quotas that services define themselves, by type.
     sections: Extensions,
@@ -57,7 +57,7 @@ impl Quotas {
         Ok(Self {
             requests: Requests::new(defaults, requests, operations)?,
             resources: resources.with(defaults)?,
-            iam: iam::Given::new(iam)?,
+            iam: iam::Configured::new(iam)?,
             keys: Keys::default(),
             sections: Extensions::default(),
         })

@@ -36,8 +36,8 @@ pub mod time;
 
 pub(crate) use calls::{Origin, note_denial, note_latency, note_pending_deletion_use};
 pub use flushing::{flush, store_directly};
-use noted::Noted;
 pub use noted::Place;
+use noted::SampleBuffer;
 pub use sample::Detail;
 pub use time::{Minute, Minutes};
 
@@ -100,7 +100,7 @@ impl Request {
 #[derive(Default)]
 pub struct Measurements {
     /// The buffered samples that are not stored yet.
-    pub noted: Noted,
+    pub noted: SampleBuffer,
     /// The request counts of the current minute. They are merged into `noted` later, so that a
     /// request costs only an increment.
     requests: Sharded<Request, Count>,
@@ -122,7 +122,7 @@ struct Schedule {
     flushed: Option<Instant>,
     turns: Turns,
     /// The number of dropped samples that has already been logged.
-    told: u64,
+    dropped_logged: u64,
     /// The cursors of the retention sweep, in this server's local store and in the main store.
     swept: [Option<Cursor>; 2],
     /// A failure of that sweep since the last flush, which the next flush reports.

@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn with_a_journal_each_shard_of_a_busy_buffer_is_stored_once_an_hour() {
-        let flushes = 3600 / crate::usage::last_use::FLUSH_SECONDS_MAX.as_secs();
+        let flushes = 3600 / crate::usage::last_use::FLUSH_INTERVAL.as_secs();
         for (size, times) in [
             (64, 1..=2),
             (SHARD_ENTRIES_DEFERRED_MAX + 1, flushes..=flushes),

@@ -8,7 +8,7 @@ use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::SHARDS;
 use strongroom_core::timers;
 use strongroom_core::usage::last_use::{
-    FLUSH_SECONDS_MAX, KEYS_PER_COMMIT, LastUses, Use, flush_if_due,
+    FLUSH_INTERVAL, KEYS_PER_COMMIT, LastUses, Use, flush_if_due,
 };
 use strongroom_core::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 use strongroom_store::{Expect, Name, Table};
@@ -93,9 +93,7 @@ async fn uses_reach_the_store_in_time_and_when_the_service_ends() {
         .await
         .unwrap();
     let first = stored(&bench);
-    bench
-        .clock
-        .run(FLUSH_SECONDS_MAX - Duration::from_millis(1));
+    bench.clock.run(FLUSH_INTERVAL - Duration::from_millis(1));
     encrypt(&bench, &key).await;
     flush_if_due(&bench.core, &bench.core.last_uses)
         .await
@@ -154,7 +152,7 @@ async fn many_busy_keys_are_stored_in_turns_and_idle_ones_at_once() {
         }
     };
     let flush_and_count = async |request_id: &str| {
-        bench.clock.run(FLUSH_SECONDS_MAX);
+        bench.clock.run(FLUSH_INTERVAL);
         flush_if_due(core, &core.last_uses).await.unwrap();
         let stored = keys.iter().map(|key| core.records.key_usage(&name(key)));
         let stored = stored.filter_map(Result::unwrap);

@@ -162,13 +162,13 @@ fn quotas_of_iam_are_aws_s_until_they_are_raised() {
     let of_roles = |written: Option<Value>| {
         let quotas = written.map(|written| Arc::new(quotas(written).unwrap()));
         let names = ["RolesPerAccount", "PoliciesPerRole", "ACLSizePerRole"];
-        names.map(|name| iam::most(quotas.clone(), name))
+        names.map(|name| iam::limit(quotas.clone(), name))
     };
     assert_eq!(of_roles(None), [1_000, 10, 2_048]);
     assert_eq!(of_roles(Some(json!({}))), [1_000, 10, 2_048]);
     let raised = json!({"policies_per_role": 25, "trust_policy_characters": 8_192});
     assert_eq!(of_roles(Some(json!({"iam": raised}))), [1_000, 25, 8_192]);
-    assert_eq!(iam::most(None, "NoneSuch"), 0);
+    assert_eq!(iam::limit(None, "NoneSuch"), 0);
 }
 
 #[test]

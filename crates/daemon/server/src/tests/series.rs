@@ -11,7 +11,7 @@ use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{MetricDimension, MetricKind};
 use strongroom_core::storage::repository::{Changes, Series, Span};
 use strongroom_core::threads::sharded::SHARDS;
-use strongroom_core::usage::series::flushing::{FLUSH_SECONDS_MAX, SERIES_PER_COMMIT};
+use strongroom_core::usage::series::flushing::{FLUSH_INTERVAL, SERIES_PER_COMMIT};
 use strongroom_core::usage::series::noted::{Buffered, Place};
 use strongroom_core::usage::series::time::{HOUR_MINUTES, Minute, Minutes};
 use strongroom_core::usage::series::{
@@ -146,9 +146,7 @@ async fn they_are_stored_each_minute() {
     let (key, series) = (own(1), encrypts(&own(1)));
     tick(&bench.core, &bench.core.measurements).await.unwrap();
     note(&bench, &key, 0, 1);
-    bench
-        .clock
-        .run(FLUSH_SECONDS_MAX - Duration::from_millis(1));
+    bench.clock.run(FLUSH_INTERVAL - Duration::from_millis(1));
     tick(&bench.core, &bench.core.measurements).await.unwrap();
     assert!(bench.core.records.series(&series).unwrap().is_none());
     bench.clock.run(Duration::from_millis(1));
@@ -171,7 +169,7 @@ async fn the_series_of_many_keys_are_stored_in_turns_and_others_each_minute() {
         let total = Series::new(&key, MetricKind::DeniedCalls, Vec::new());
         note_sample(measurements, total, at(0), 1.0);
     }
-    bench.clock.run(FLUSH_SECONDS_MAX);
+    bench.clock.run(FLUSH_INTERVAL);
     tick(&bench.core, measurements).await.unwrap();
     let waiting = unstored(measurements);
     assert!(!waiting.is_empty());
@@ -179,7 +177,7 @@ async fn the_series_of_many_keys_are_stored_in_turns_and_others_each_minute() {
         assert_eq!(series.metric, MetricKind::SuccessfulRequest);
         assert_eq!(counts(&bench, series, false), [(0, 2)]);
     }
-    bench.clock.run(FLUSH_SECONDS_MAX);
+    bench.clock.run(FLUSH_INTERVAL);
     tick(&bench.core, measurements).await.unwrap();
     assert_eq!(unstored(measurements), []);
     for series in &waiting {
@@ -313,7 +311,7 @@ async fn the_sweep_names_and_skips_a_damaged_series() {
     let run_tick = || tick(&bench.core, &bench.core.measurements);
     for _ in 0..3 {
         assert!(!run_tick().await.unwrap());
-        bench.clock.run(FLUSH_SECONDS_MAX);
+        bench.clock.run(FLUSH_INTERVAL);
         assert!(run_tick().await.unwrap());
     }
     assert_eq!(records.damaged_count(Table::Series), 1);

@@ -81,7 +81,7 @@ impl Operation for CreateProvider {
         if record.client_ids.len() > AUDIENCES_MAX {
             return Err(over_quota(text::CLIENT_IDS_QUOTA, AUDIENCES_MAX));
         }
-        let max = quotas::iam::most(call.core.quotas(), text::PROVIDERS_QUOTA);
+        let max = quotas::iam::limit(call.core.quotas(), text::PROVIDERS_QUOTA);
         if providers_of(&call.core.records, &account).await?.len() >= max {
             return Err(over_quota(text::PROVIDERS_QUOTA, max));
         }

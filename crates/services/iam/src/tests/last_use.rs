@@ -4,7 +4,7 @@ use strongroom_aws::sigv4::Credentials;
 use strongroom_core::storage::records::{Millis, Record};
 use strongroom_core::timers;
 use strongroom_core::usage::credentials::CredentialUsageRecord;
-use strongroom_core::usage::last_use::FLUSH_SECONDS_MAX;
+use strongroom_core::usage::last_use::FLUSH_INTERVAL;
 use strongroom_store::{Name, Table};
 
 use super::{done, new_key, root, signer};
@@ -40,12 +40,9 @@ async fn a_first_use_is_stored_at_once_later_ones_in_batches_and_nothing_while_i
             first
         );
     }
-    let second = version_after(&bench, FLUSH_SECONDS_MAX, &key.0).await;
+    let second = version_after(&bench, FLUSH_INTERVAL, &key.0).await;
     assert!(second > first);
-    assert_eq!(
-        version_after(&bench, FLUSH_SECONDS_MAX, &key.0).await,
-        second
-    );
+    assert_eq!(version_after(&bench, FLUSH_INTERVAL, &key.0).await, second);
 
     signer(&bench, &key).await.unwrap();
     bench.restart().await;
@@ -54,7 +51,7 @@ async fn a_first_use_is_stored_at_once_later_ones_in_batches_and_nothing_while_i
 
     signer(&bench, &key).await.unwrap();
     done(&bench, &[("DeleteAccessKey", &[DAVE, id])]).await;
-    assert_eq!(version_after(&bench, FLUSH_SECONDS_MAX, &key.0).await, None);
+    assert_eq!(version_after(&bench, FLUSH_INTERVAL, &key.0).await, None);
     assert_eq!(bench.core.signers.uses.count(), 0);
 }
 

@@ -56,7 +56,7 @@ impl Quota {
 }
 
 /// Returns the value of the quota that AWS's messages call `name`, or 0 if there is no such quota.
-pub fn most(quotas: Option<Arc<Quotas>>, name: &str) -> usize {
+pub fn limit(quotas: Option<Arc<Quotas>>, name: &str) -> usize {
     let quota = ALL.iter().find(|quota| quota.name == name);
     quota.map_or(0, |quota| quota.under(quotas.as_deref()))
 }
@@ -70,9 +70,9 @@ pub fn summary(quotas: Option<Arc<Quotas>>) -> Vec<(Key, usize)> {
 }
 
 /// The configured values, by their names in the configuration.
-pub(super) struct Given(BTreeMap<&'static str, usize>);
+pub(super) struct Configured(BTreeMap<&'static str, usize>);
 
-impl Given {
+impl Configured {
     /// Fails if a name is unknown or a value exceeds its maximum.
     pub(super) fn new(written: &BTreeMap<String, usize>) -> Result<Self, String> {
         let given = written.iter().map(|(name, given)| {

@@ -89,12 +89,12 @@ impl Resources {
 
 /// Cached key counts, for the accounts and Regions whose quota has been checked.
 #[derive(Default)]
-pub(super) struct Keys(Sharded<Home, Known>);
+pub(super) struct Keys(Sharded<CountScope, Known>);
 
 /// An account, a Region, and the leader's term of office in which their keys were counted. The term
 /// is 0 on a single server. In a cluster it discards the count once another leader may have created
 /// keys.
-type Home = (AccountId, Region, u64);
+type CountScope = (AccountId, Region, u64);
 
 #[derive(Clone, Copy)]
 struct Known {
@@ -141,7 +141,7 @@ impl Keys {
 
     /// Returns whether the quota has room, and reserves it if so. Returns `None` if the keys must
     /// be counted first.
-    fn room(&self, home: &Home, quota: u32, now: UnixMillis) -> Option<bool> {
+    fn room(&self, home: &CountScope, quota: u32, now: UnixMillis) -> Option<bool> {
         let mut shard = self.0.shard(home);
         let known = shard.get_mut(home)?;
         if known.counted.saturating_add(known.begun) < quota {
@@ -154,7 +154,7 @@ impl Keys {
 
     /// Caches a count that ran from `began` to `at`. If another task has cached a count meanwhile,
     /// that count stays, because it includes later reservations.
-    fn note(&self, home: &Home, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
+    fn note(&self, home: &CountScope, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
         let mut shard = self.0.shard(home);
         if shard.get(home).is_some_and(|known| known.at >= began) {
             return;
@@ -168,7 +168,11 @@ impl Keys {
 }
 
 /// Counts the customer managed keys, and stops at `most`.
-async fn count(state: &State, (account, region, _): &Home, most: u32) -> Result<u32, Failure> {
+async fn count(
+    state: &State,
+    (account, region, _): &CountScope,
+    most: u32,
+) -> Result<u32, Failure> {
     let records = &state.records;
     let read = |after: Option<&Cursor>, limit| records.list_keys(account, region, after, limit);
     let mut counted: u32 = 0;

@@ -19,7 +19,7 @@ use crate::threads::sharded::SHARDS;
 use crate::usage::turns::{Deadline, FLUSH_ENTRIES_MIN};
 
 /// The time between two flushes.
-pub const FLUSH_SECONDS_MAX: Duration = Duration::from_secs(60);
+pub const FLUSH_INTERVAL: Duration = Duration::from_secs(60);
 /// The most hours of a series that one flush stores; further hours wait for the next flush.
 const HOURS_PER_FLUSH: usize = 4;
 /// The number of series in one commit. Each needs a write for each of its hours and one for its own
@@ -31,7 +31,7 @@ impl Measurements {
     fn is_due(&self, now: Instant) -> bool {
         let mut schedule = self.schedule();
         let last = *schedule.flushed.get_or_insert(now);
-        let is_due = now.since(last) >= FLUSH_SECONDS_MAX;
+        let is_due = now.since(last) >= FLUSH_INTERVAL;
         if is_due {
             schedule.flushed = Some(now);
         }
@@ -65,9 +65,9 @@ pub(super) async fn flush_if_due(
 
 fn log_dropped(measurements: &Measurements) {
     let dropped = measurements.dropped();
-    let told = std::mem::replace(&mut measurements.schedule().told, dropped);
-    if dropped > told {
-        let count = dropped.saturating_sub(told);
+    let dropped_logged = std::mem::replace(&mut measurements.schedule().dropped_logged, dropped);
+    if dropped > dropped_logged {
+        let count = dropped.saturating_sub(dropped_logged);
         tracing::warn!(
             count,
             "CloudWatch samples were dropped: too many series, or too many unknown Regions"

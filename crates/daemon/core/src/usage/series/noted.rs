@@ -18,7 +18,7 @@ pub type Samples = BTreeMap<Minute, Sample>;
 pub type Buffered = Vec<(Minute, Sample)>;
 
 #[derive(Default)]
-pub struct Noted(Shards<BTreeMap<Series, Buffered>>);
+pub struct SampleBuffer(Shards<BTreeMap<Series, Buffered>>);
 
 /// A position in the list of buffered series. The default is its start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl Place {
     }
 }
 
-impl Noted {
+impl SampleBuffer {
     /// Locks the shard of `series`.
     pub(super) fn shard(&self, series: &Series) -> MutexGuard<'_, BTreeMap<Series, Buffered>> {
         self.0.of(series)
