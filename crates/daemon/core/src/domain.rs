@@ -71,11 +71,11 @@ pub enum DomainError {
     /// The startup check of the store is still running. Until it ends, lists can omit a key whose
     /// row was lost. Retiring an epoch could then destroy the domain key that is needed to recover
     /// that key.
-    NotSurveyed,
+    StartupCheckRunning,
     /// The change is durable, but the key process did not confirm it.
     NotConfirmed,
     /// The change took effect, but the anchor was not updated.
-    NotStated(Failure),
+    AnchorNotUpdated(Failure),
     /// The domain is sealed.
     Sealed,
     /// The new seal could not be distributed to all nodes of the cluster.
@@ -128,11 +128,11 @@ impl std::fmt::Display for DomainError {
                 out,
                 "{tokens} keys are still wrapped under this epoch; rotate first, then retire it"
             ),
-            Self::NotSurveyed => out.write_str(
+            Self::StartupCheckRunning => out.write_str(
                 "the startup check of the store is still running; try again when `strongroom status` reports the store as sound",
             ),
             Self::NotConfirmed => write!(out, "the change was written to {SEAL_FILE}, but the key process did not confirm it; it takes effect when the key process restarts"),
-            Self::NotStated(failure) => write!(out, "the change took effect, but the anchor was not updated ({failure}); until the next change to a key, a rollback to the previous {SEAL_FILE} would not be detected"),
+            Self::AnchorNotUpdated(failure) => write!(out, "the change took effect, but the anchor was not updated ({failure}); until the next change to a key, a rollback to the previous {SEAL_FILE} would not be detected"),
             Self::Nodes(text) => out.write_str(text),
             Self::Sealed => out.write_str("the server is sealed; run `strongroom unseal` first"),
         }
@@ -326,7 +326,7 @@ pub async fn retire(core: &Core, folder: &Folder, epoch: u32) -> Result<(), Doma
         return Err(CallError::Refused(Code::EpochRefused).into());
     }
     if !core.records.health().surveyed {
-        return Err(DomainError::NotSurveyed);
+        return Err(DomainError::StartupCheckRunning);
     }
     core.wait_for_tokens().await;
     let left = count_tokens(core, epoch).await?;
@@ -391,7 +391,7 @@ pub async fn commit_change(
                 // detected.
                 let stated = core.records.renew_statement().await;
                 core.records.flush_journal().await;
-                return recorded.and(stated.map_err(DomainError::NotStated));
+                return recorded.and(stated.map_err(DomainError::AnchorNotUpdated));
             }
             // The command was not sent, so it is safe to retry.
             Err(CallError::Overloaded) => tokio::time::sleep(CONFIRM_PAUSE).await,
@@ -449,7 +449,9 @@ async fn rewrap_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), Do
             .records
             .into_iter()
             .filter(|stored| tokens(&stored.record).any(|token| epoch_of(token) != epoch));
-        rotation.count(together(old.map(|stored| rewrap_key(Arc::clone(core), stored))).await)?;
+        rotation.count(
+            run_concurrently(old.map(|stored| rewrap_key(Arc::clone(core), stored))).await,
+        )?;
         match page.next {
             Some(cursor) => after = Some(cursor),
             None => return Ok(()),
@@ -479,8 +481,9 @@ async fn rewrap_access_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result
             .records
             .into_iter()
             .filter(|stored| epoch_of(&stored.record.token) != epoch);
-        rotation
-            .count(together(old.map(|stored| rewrap_access_key(Arc::clone(core), stored))).await)?;
+        rotation.count(
+            run_concurrently(old.map(|stored| rewrap_access_key(Arc::clone(core), stored))).await,
+        )?;
         match page.next {
             Some(cursor) => after = Some(cursor),
             None => return Ok(()),
@@ -509,7 +512,9 @@ async fn rewrap_audit_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<
     rotation.left += keys.skipped as u64;
     let listed = keys.records.into_iter();
     let old = listed.filter(|stored| has_other_epoch(&stored.record, epoch));
-    rotation.count(together(old.map(|stored| rewrap_audit_key(Arc::clone(core), stored))).await)?;
+    rotation.count(
+        run_concurrently(old.map(|stored| rewrap_audit_key(Arc::clone(core), stored))).await,
+    )?;
     // The audit signer must load the rewrapped tokens now, because the key process refuses the old
     // tokens once their epoch is retired.
     Ok(core.audit_keys.refresh(&core.records)?)
@@ -529,7 +534,7 @@ async fn rewrap_audit_key(core: Arc<Core>, stored: Stored<AuditKeyRecord>) -> Re
 }
 
 /// Runs the work of one page concurrently, so that its commits share disk syncs.
-async fn together(
+async fn run_concurrently(
     work: impl Iterator<Item = impl Future<Output = Result<(), Failure>> + Send + 'static>,
 ) -> Vec<Result<(), Failure>> {
     let mut running: JoinSet<_> = work.collect();

@@ -99,7 +99,7 @@ impl State {
 
     /// Creates the state after a reset of a development server, which deletes the data of all
     /// accounts. `store` holds the records that remain. Domain time continues.
-    pub(crate) fn begin_again(&self, store: SealedStore) -> Self {
+    pub(crate) fn reset(&self, store: SealedStore) -> Self {
         Self {
             env: self.env.clone(),
             accounts: self.accounts,

@@ -214,10 +214,10 @@ impl Core {
         {
             state.move_domain_time(start);
         }
-        Self::over(catalog, state, settings, audit)
+        Self::from_state(catalog, state, settings, audit)
     }
 
-    fn over(
+    fn from_state(
         catalog: &'static Catalog,
         state: State,
         settings: Settings,
@@ -250,10 +250,10 @@ impl Core {
 
     /// Deletes all data of all accounts, and reopens the server over the rest of the same store.
     /// Calls in progress keep using `self`, but can no longer commit.
-    pub async fn begin_again(&self, store: SealedStore) -> Result<Self, Failure> {
+    pub async fn reset(&self, store: SealedStore) -> Result<Self, Failure> {
         self.records.clear().await?;
-        let state = self.state.begin_again(store);
-        let next = Self::over(
+        let state = self.state.reset(store);
+        let next = Self::from_state(
             self.catalog,
             state,
             self.settings.clone(),

@@ -102,13 +102,13 @@ impl Hooks for Development {
         self.faults().is_some_and(|faults| faults.has_rules())
     }
 
-    fn meet<'c>(
+    fn inject_faults<'c>(
         &'c self,
         call: &'c FaultSubject<'c>,
     ) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send + 'c>> {
         Box::pin(async move {
             match self.faults() {
-                Some(faults) => faults.meet(call).await,
+                Some(faults) => faults.inject_faults(call).await,
                 None => Ok(()),
             }
         })

@@ -641,7 +641,7 @@ impl Server {
             return Err(StartError::Domain(DomainError::Sealed));
         };
         let store = self.sealed_store().await?;
-        let next = core.begin_again(store).await;
+        let next = core.reset(store).await;
         let next = Arc::new(next.map_err(StartError::Records)?);
         let prepared = self.prepare(&next, true).await;
         self.publish(next).await;

@@ -143,7 +143,10 @@ impl Worker for ReportWriter {
             let is_unlisted = locked(&self.serving.state)
                 .file
                 .is_some_and(|it| !it.is_listed);
-            let wait = match (UseReport::has_news(&core), self.has_failed || is_unlisted) {
+            let wait = match (
+                UseReport::has_unreported_uses(&core),
+                self.has_failed || is_unlisted,
+            ) {
                 (true, _) => pause,
                 (false, true) => pause.max(READ_INTERVAL),
                 (false, false) => IDLE_INTERVAL,

@@ -80,7 +80,7 @@ pub async fn install(core: &Core, nodes: &Nodes, folder: &Folder) -> Result<(), 
     core.records
         .renew_statement()
         .await
-        .map_err(DomainError::NotStated)?;
+        .map_err(DomainError::AnchorNotUpdated)?;
     for staged in staged_seals(folder.path())? {
         std::fs::remove_file(staged)?;
     }

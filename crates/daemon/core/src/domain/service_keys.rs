@@ -6,7 +6,7 @@ use std::sync::Arc;
 use strongroom_key_protocol::command::Rewrap;
 use strongroom_store::{Expect, Table};
 
-use super::{DomainError, PAGE, Rotation, epoch_of, together};
+use super::{DomainError, PAGE, Rotation, epoch_of, run_concurrently};
 use crate::failure::Failure;
 use crate::storage::records::{ServiceKeyRecord, Stored};
 use crate::storage::repository::Changes;
@@ -19,7 +19,7 @@ pub(super) async fn rewrap(core: &Arc<Core>, rotation: &mut Rotation) -> Result<
     let keys = page.records.into_iter();
     let old = keys.filter(|stored| epoch_of(&stored.record.token) != epoch);
     let work = old.map(|stored| rewrap_one(Arc::clone(core), stored));
-    rotation.count(together(work).await)
+    rotation.count(run_concurrently(work).await)
 }
 
 async fn rewrap_one(core: Arc<Core>, stored: Stored<ServiceKeyRecord>) -> Result<(), Failure> {

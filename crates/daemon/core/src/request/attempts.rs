@@ -104,7 +104,7 @@ async fn inject_fault(
         decision => decision?,
     }
     let subject = call.fault_subject();
-    let result = hooks.meet(&subject).await;
+    let result = hooks.inject_faults(&subject).await;
     call.set_answer_lost(subject.is_answer_lost.into_inner());
     result
 }

@@ -22,7 +22,7 @@ pub(super) const STEP_FOLLOWED_MAX: Duration = Duration::from_secs(2 * 60);
 const GAP_FOLLOWED_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 /// A wall clock that is further ahead is followed only after the server has observed it for this
 /// long.
-const HOLD: Duration = Duration::from_secs(24 * 60 * 60);
+const OBSERVATION_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// A difference up to this size arises because the two clocks are not read at the same instant. It
 /// does not mean that the wall clock was set.
 const JITTER_MAX: Duration = Duration::from_secs(1);
@@ -135,7 +135,7 @@ impl DomainTime {
         let ahead = wall.since(self.time);
         // Another jump restarts the observation period, however long the smaller lead had lasted.
         let has_jumped = ahead > self.lead.saturating_add(STEP_FOLLOWED_MAX);
-        let is_believed = self.held >= HOLD && !has_jumped;
+        let is_believed = self.held >= OBSERVATION_PERIOD && !has_jumped;
         self.lead = ahead;
         if ahead.is_zero() {
             self.held = Duration::ZERO;
@@ -162,7 +162,7 @@ impl DomainTime {
             self.unproven = self.unproven.saturating_sub(excess);
         }
         self.watched += ran;
-        if self.unproven.is_zero() || self.watched >= HOLD {
+        if self.unproven.is_zero() || self.watched >= OBSERVATION_PERIOD {
             (self.unproven, self.watched) = (Duration::ZERO, Duration::ZERO);
         }
         if ahead > JITTER_MAX && ahead <= STEP_FOLLOWED_MAX {
@@ -185,7 +185,7 @@ impl DomainTime {
     }
 
     /// Returns the domain time to use if its record is unreadable. Nothing is due until the wall
-    /// clock has been observed for [`HOLD`].
+    /// clock has been observed for [`OBSERVATION_PERIOD`].
     pub(crate) fn unknown(monotonic: Instant) -> Self {
         Self {
             known: false,

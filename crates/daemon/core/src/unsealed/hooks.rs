@@ -33,7 +33,7 @@ pub trait Hooks: Any + Send + Sync {
     ///
     /// # Errors
     /// The injected failure, with which the call must end.
-    fn meet<'c>(
+    fn inject_faults<'c>(
         &'c self,
         call: &'c FaultSubject<'c>,
     ) -> Pin<Box<dyn Future<Output = Result<(), Failure>> + Send + 'c>>;

@@ -69,7 +69,7 @@ impl UseReport {
     }
 
     /// Returns whether a key, credential or secret was used that the last report did not name.
-    pub fn has_news(core: &Core) -> bool {
+    pub fn has_unreported_uses(core: &Core) -> bool {
         core.last_uses.has_added()
             || core.signers.uses.has_added()
             || core.extensions.get::<SecretReads>().has_added()

@@ -78,7 +78,7 @@ impl Faults {
 
     /// Applies the matching rules to `call`, in order. Returns the error of the first rule that
     /// fails it.
-    pub(crate) async fn meet(&self, call: &FaultSubject<'_>) -> Result<(), Failure> {
+    pub(crate) async fn inject_faults(&self, call: &FaultSubject<'_>) -> Result<(), Failure> {
         for (rule, number) in self.rules.iter().zip(0_u32..) {
             if !rule.is_about(call)? {
                 continue;

@@ -255,7 +255,7 @@ async fn a_new_seal_that_the_anchor_does_not_know_of_is_told() {
     assert!(unsealing.await.unwrap());
     let rotated = server.rotate_domain().await;
     assert!(
-        matches!(rotated, Err(DomainError::NotStated(_))),
+        matches!(rotated, Err(DomainError::AnchorNotUpdated(_))),
         "{rotated:?}"
     );
 }
