@@ -26,7 +26,7 @@ pub(super) async fn go_back(server: &Arc<Server>, name: &str) -> Result<Option<u
     let found = server.show_anchor().await;
     let found = found.map_err(|error| error.to_string())?;
     if found.fit == Fit::Fits {
-        return Err(AnchorError::Fits.to_string());
+        return Err(AnchorError::AlreadyMatches.to_string());
     }
     let store = found.store.filter(|at| origin.is_at(at.epoch, at.sequence));
     let store =

@@ -106,7 +106,7 @@ pub async fn open_records(
                 .map_err(StartError::Anchor)?;
             anchor.attach(client).await.map_err(StartError::Anchor)?;
         }
-        Ok(_) | Err(AnchorError::Elsewhere { .. }) => {
+        Ok(_) | Err(AnchorError::SequenceDiffers { .. }) => {
             let altered = Cause::Inconsistent(
                 "they differ from those that the server signed; use another backup",
             );

@@ -537,7 +537,7 @@ impl Server {
         let _changing = self.changing.lock().await;
         let client = self.client()?;
         if self.core().is_some() {
-            self.store_anchor.tell(&client).await
+            self.store_anchor.positions(&client).await
         } else {
             self.store_anchor.show(&client).await
         }
@@ -554,7 +554,7 @@ impl Server {
         let accepting = strongroom_workers::spawn(operator::inherit(async move {
             let _changing = server.changing.lock().await;
             if server.core().is_some() {
-                return Err(StartError::Anchor(AnchorError::Fits));
+                return Err(StartError::Anchor(AnchorError::AlreadyMatches));
             }
             if server.is_standby() {
                 return Err(StartError::Standby);

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use strongroom_base::access::READ_ONLY_REMEDY;
 use strongroom_base::{Clock, Secret};
 use strongroom_key_protocol::Code;
-use strongroom_key_protocol::anchor::{Position, STATEMENT_LENGTH, Statement as Stated};
+use strongroom_key_protocol::anchor::{Position, STATEMENT_LENGTH, Statement as AnchorStatement};
 use strongroom_key_protocol::command::{
     AcceptAnchor, CheckAnchor, Fit, Found, GetStoreKeys, StoreKeys,
 };
@@ -37,7 +37,13 @@ pub const ANCHOR_FILE: &str = "anchor";
 /// Returns the domain that the anchor `file` names, without authenticating it.
 pub fn stated_domain(file: &Path) -> Option<[u8; 16]> {
     let mut slots = AnchorFile::read(file).ok()?.into_iter();
-    slots.find_map(|slot| Some(decode::<Stated>(&cut_to_statement(&slot)).ok()?.domain))
+    slots.find_map(|slot| {
+        Some(
+            decode::<AnchorStatement>(&cut_to_statement(&slot))
+                .ok()?
+                .domain,
+        )
+    })
 }
 
 /// The result of comparing a store with its anchor.
@@ -99,14 +105,14 @@ pub enum AnchorError {
     /// The store does not match its anchor.
     Mismatch(Box<Mismatch>),
     /// The store matches its anchor, so there is nothing to accept.
-    Fits,
+    AlreadyMatches,
     /// The store's sequence differs from the one that the operator gave.
-    Elsewhere {
+    SequenceDiffers {
         /// The actual sequence of the store.
         store: u64,
     },
     /// The anchor file belongs to another domain.
-    OfAnother,
+    ForeignDomain,
     /// The key process refused or is gone.
     KeyProcess(CallError),
     /// The anchor file could not be read or written.
@@ -126,12 +132,12 @@ impl std::fmt::Display for AnchorError {
                 out,
                 "{mismatch}: restore the matching files, or after a restore, run the `anchor accept` command that `strongroom anchor show` prints"
             ),
-            Self::Fits => out.write_str("the store matches its anchor; there is nothing to accept"),
-            Self::Elsewhere { store } => write!(
+            Self::AlreadyMatches => out.write_str("the store matches its anchor; there is nothing to accept"),
+            Self::SequenceDiffers { store } => write!(
                 out,
                 "the store is at sequence {store}; run `strongroom anchor show` for details"
             ),
-            Self::OfAnother => out.write_str(
+            Self::ForeignDomain => out.write_str(
                 "the anchor file belongs to another store; configure a different file, or remove it",
             ),
             Self::KeyProcess(CallError::Refused(Code::Sealed)) => {
@@ -185,7 +191,7 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
-    fn found(&self) -> Found<'_> {
+    fn as_request(&self) -> Found<'_> {
         let [first, second] = &self.slots;
         Found {
             root: self.measured.root.to_bytes(),
@@ -218,13 +224,13 @@ impl Findings {
 
 /// Returns the position in `statement`, without authenticating it.
 fn position(statement: &[u8]) -> Option<Position> {
-    let stated: Stated = decode(statement).ok()?;
+    let stated: AnchorStatement = decode(statement).ok()?;
     Some(stated.position)
 }
 
 /// Returns the domain in `statement`, without authenticating it.
 fn domain(statement: &[u8]) -> Option<[u8; 16]> {
-    let stated: Stated = decode(statement).ok()?;
+    let stated: AnchorStatement = decode(statement).ok()?;
     Some(stated.domain)
 }
 
@@ -239,7 +245,7 @@ fn read_statement(bytes: Vec<u8>) -> Result<Statement, CallError> {
 
 /// Returns the statement in a slot without its zero padding, or no bytes if the slot has none.
 pub fn cut_to_statement(slot: &[u8]) -> Vec<u8> {
-    match Stated::read_padded(slot) {
+    match AnchorStatement::read_padded(slot) {
         Ok(_) => slot.iter().take(STATEMENT_LENGTH).copied().collect(),
         Err(_) => Vec::new(),
     }
@@ -261,8 +267,8 @@ impl StoreAnchor {
 
     async fn compare_and_attach(&self, client: &Client) -> Result<(), AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        let findings = self.look(anchor).await?;
-        let found = findings.found();
+        let findings = self.read_findings(anchor).await?;
+        let found = findings.as_request();
         let checked = client.call(&CheckAnchor { found }).await?;
         match checked.fit {
             Fit::Fits => self.attach_anchor(checked.statement).await,
@@ -275,10 +281,10 @@ impl StoreAnchor {
     /// vouches for the store.
     pub async fn present_replayed(&self, client: &Client) -> Result<(), AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        let mut findings = self.look(anchor).await?;
+        let mut findings = self.read_findings(anchor).await?;
         let statement = findings.measured.statement.clone().unwrap_or_default();
         findings.slots = [statement, Vec::new()];
-        let found = findings.found();
+        let found = findings.as_request();
         match client.call(&CheckAnchor { found }).await?.fit {
             Fit::Fits => Ok(()),
             fit => Err(AnchorError::Mismatch(findings.mismatch(fit).into())),
@@ -288,17 +294,17 @@ impl StoreAnchor {
     /// Compares the store with its anchor, without changing either.
     pub async fn show(&self, client: &Client) -> Result<Mismatch, AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        let findings = self.look(anchor).await?;
-        let found = findings.found();
+        let findings = self.read_findings(anchor).await?;
+        let found = findings.as_request();
         let checked = client.call(&CheckAnchor { found }).await?;
         Ok(findings.mismatch(checked.fit))
     }
 
     /// Returns the positions of a store that is in use and of its anchor. They are not compared,
     /// because concurrent commits would cause a false mismatch.
-    pub async fn tell(&self, client: &Client) -> Result<Mismatch, AnchorError> {
+    pub async fn positions(&self, client: &Client) -> Result<Mismatch, AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        Ok(self.look(anchor).await?.mismatch(Fit::Fits))
+        Ok(self.read_findings(anchor).await?.mismatch(Fit::Fits))
     }
 
     /// Returns the mismatch, and a statement that accepts the store in its current state. Fails
@@ -310,21 +316,21 @@ impl StoreAnchor {
         sequence: u64,
     ) -> Result<(Mismatch, Vec<u8>), AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        let findings = self.look(anchor).await?;
+        let findings = self.read_findings(anchor).await?;
         // Accepting would overwrite the other store's anchor.
         if findings.has_foreign_anchor() {
-            return Err(AnchorError::OfAnother);
+            return Err(AnchorError::ForeignDomain);
         }
-        let found = findings.found();
+        let found = findings.as_request();
         let fit = client.call(&CheckAnchor { found }).await?.fit;
         if fit == Fit::Fits {
-            return Err(AnchorError::Fits);
+            return Err(AnchorError::AlreadyMatches);
         }
         let mismatch = findings.mismatch(fit);
-        let found = findings.found();
+        let found = findings.as_request();
         match client.call(&AcceptAnchor { found, sequence }).await {
             Ok(accepted) => Ok((mismatch, accepted.statement)),
-            Err(CallError::Refused(Code::AnchorRefused)) => Err(AnchorError::Elsewhere {
+            Err(CallError::Refused(Code::AnchorRefused)) => Err(AnchorError::SequenceDiffers {
                 store: mismatch.store.map_or(0, |store| store.sequence),
             }),
             Err(error) => Err(error.into()),
@@ -337,8 +343,8 @@ impl StoreAnchor {
     pub async fn prepare(&self, client: &Client) -> Result<(), AnchorError> {
         AnchorFile::open(&self.file).map_err(AnchorError::File)?;
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;
-        match self.look(anchor).await?.has_foreign_anchor() {
-            true => Err(AnchorError::OfAnother),
+        match self.read_findings(anchor).await?.has_foreign_anchor() {
+            true => Err(AnchorError::ForeignDomain),
             false => Ok(()),
         }
     }
@@ -357,7 +363,7 @@ impl StoreAnchor {
         Ok(())
     }
 
-    async fn look(&self, key: Secret<[u8; 32]>) -> Result<Findings, AnchorError> {
+    async fn read_findings(&self, key: Secret<[u8; 32]>) -> Result<Findings, AnchorError> {
         let engine = Arc::clone(&self.engine);
         let measured = strongroom_workers::spawn_blocking(move || engine.measure(&key));
         let slots = AnchorFile::read(&self.file).map_err(AnchorError::File)?;

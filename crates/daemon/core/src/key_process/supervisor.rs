@@ -160,8 +160,8 @@ impl KeyProcesses for Program {
 
     fn launch_hsm(&self, listener: BorrowedFd<'_>) -> Result<Launched, StartError> {
         let (ours, theirs) = pair()?;
-        let brought = [theirs.as_fd(), listener];
-        let mut started = self.start_as(PARTITION, &brought)?;
+        let descriptors = [theirs.as_fd(), listener];
+        let mut started = self.start_as(PARTITION, &descriptors)?;
         started.more.push(ours);
         Ok(started.into())
     }
@@ -222,19 +222,19 @@ impl Program {
     pub fn start(&self, sockets: usize) -> Result<Started, StartError> {
         let others = (1..sockets.min(CHANNELS_MAX)).map(|_| pair());
         let others = others.collect::<io::Result<Vec<_>>>()?;
-        let (more, brought): (Vec<_>, Vec<_>) = others.into_iter().unzip();
-        let brought: Vec<BorrowedFd<'_>> = brought.iter().map(AsFd::as_fd).collect();
-        let started = self.start_as(KEYS, &brought)?;
+        let (more, descriptors): (Vec<_>, Vec<_>) = others.into_iter().unzip();
+        let descriptors: Vec<BorrowedFd<'_>> = descriptors.iter().map(AsFd::as_fd).collect();
+        let started = self.start_as(KEYS, &descriptors)?;
         Ok(Started { more, ..started })
     }
 
     /// Starts a process in this role with a new socket as its standard input, and passes the
-    /// descriptors in `brought` over that socket.
-    fn start_as(&self, role: &str, brought: &[BorrowedFd<'_>]) -> Result<Started, StartError> {
+    /// descriptors in `descriptors` over that socket.
+    fn start_as(&self, role: &str, descriptors: &[BorrowedFd<'_>]) -> Result<Started, StartError> {
         let (ours, theirs) = pair()?;
         let child = self.spawn("hsm", |command| {
             command
-                .arg((1 + brought.len()).to_string())
+                .arg((1 + descriptors.len()).to_string())
                 .arg(role)
                 .args(
                     (self.secret_memory == SecretMemory::Required).then_some(REQUIRE_SECRET_MEMORY),
@@ -250,8 +250,8 @@ impl Program {
                 .stdout(Stdio::from(io::stderr()))
                 .stderr(Stdio::inherit())
         })?;
-        if !brought.is_empty() {
-            bring(&ours, brought)?;
+        if !descriptors.is_empty() {
+            send_descriptors(&ours, descriptors)?;
         }
         Ok(Started {
             child,
@@ -288,7 +288,7 @@ fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
 }
 
 /// Passes the descriptors `sockets` to the peer of `socket`.
-fn bring(socket: &OwnedFd, sockets: &[BorrowedFd<'_>]) -> io::Result<()> {
+fn send_descriptors(socket: &OwnedFd, sockets: &[BorrowedFd<'_>]) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(CHANNELS_MAX))];
     let mut ancillary = SendAncillaryBuffer::new(&mut space);
     if !ancillary.push(SendAncillaryMessage::ScmRights(sockets)) {
