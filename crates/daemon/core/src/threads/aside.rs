@@ -12,7 +12,7 @@ use super::scope::{self, Wait};
 thread_local! {
     /// The runtime to which this thread hands its long work. Unset on a thread that runs such work
     /// itself.
-    static ELSEWHERE: OnceCell<Handle> = const { OnceCell::new() };
+    static LONG_WORK_RUNTIME: OnceCell<Handle> = const { OnceCell::new() };
     /// Whether the task that is being polled has asked to move to that runtime.
     static IS_WANTED: Cell<bool> = const { Cell::new(false) };
     /// The queue for parts of long work, on the thread that runs them.
@@ -27,28 +27,28 @@ pub(super) fn share_thread() {
 /// Makes this thread hand its long work to the runtime `elsewhere`.
 pub(super) fn set(elsewhere: Handle) {
     // This is called once, when the thread starts.
-    let _ = ELSEWHERE.with(|known| known.set(elsewhere));
+    let _ = LONG_WORK_RUNTIME.with(|known| known.set(elsewhere));
 }
 
 /// Returns the runtime to which this thread hands its long work, if there is one.
-pub(super) fn elsewhere() -> Option<Handle> {
-    ELSEWHERE.with(|known| known.get().cloned())
+pub(super) fn long_work_runtime() -> Option<Handle> {
+    LONG_WORK_RUNTIME.with(|known| known.get().cloned())
 }
 
 /// Returns the runtime for long work, if the task that was just polled has asked to move there
-/// since the last call of [`stay`].
-pub(super) fn wanted() -> Option<Handle> {
-    IS_WANTED.take().then(elsewhere).flatten()
+/// since the last call of [`clear_move_request`].
+pub(super) fn requested_runtime() -> Option<Handle> {
+    IS_WANTED.take().then(long_work_runtime).flatten()
 }
 
 /// Clears a request to move that an earlier task has left.
-pub(super) fn stay() {
+pub(super) fn clear_move_request() {
     IS_WANTED.set(false);
 }
 
 /// Returns whether this thread serves short requests, and therefore must not run long work.
-pub(crate) fn is_needed() -> bool {
-    ELSEWHERE.with(|known| known.get().is_some())
+pub(crate) fn is_request_thread() -> bool {
+    LONG_WORK_RUNTIME.with(|known| known.get().is_some())
 }
 
 /// Moves the task to the thread for long reads, and yields to the other tasks there. Call it before
@@ -57,7 +57,7 @@ pub(crate) fn is_needed() -> bool {
 /// A task that does not run in a [`RunToCompletion`](super::unbroken::RunToCompletion) stays on its
 /// thread, and only yields.
 pub async fn aside() {
-    if is_needed() {
+    if is_request_thread() {
         IS_WANTED.set(true);
         tokio::task::yield_now().await;
     } else {

@@ -69,7 +69,7 @@ where
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let polled = match &mut self.work {
             Work::Here(work) => {
-                aside::stay();
+                aside::clear_move_request();
                 // A future that has panicked is never polled again, so its broken state is not
                 // observed.
                 let polled = catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context)));
@@ -85,7 +85,7 @@ where
             self.work = Work::Ended;
             return polled;
         }
-        match aside::wanted() {
+        match aside::requested_runtime() {
             Some(elsewhere) => {
                 self.leave(&elsewhere);
                 // Poll the new task, so that it registers the waker.
@@ -106,7 +106,7 @@ where
         }
         self.is_abandoned.store(true, Ordering::Relaxed);
         // No caller waits for the work, so it must not delay other requests.
-        let runtime = aside::elsewhere().or_else(|| Handle::try_current().ok());
+        let runtime = aside::long_work_runtime().or_else(|| Handle::try_current().ok());
         if let Some(runtime) = runtime {
             self.leave(&runtime);
         }

@@ -209,7 +209,7 @@ impl Repository {
                 let _ = grants.iter().try_for_each(|(id, terms)| look(id, terms));
                 Ok(())
             }
-            Granted::Many if aside::is_needed() => Err(Failure::Long),
+            Granted::Many if aside::is_request_thread() => Err(Failure::Long),
             Granted::Many => self.read_grants_to(key, grantee, &mut look),
         }
     }

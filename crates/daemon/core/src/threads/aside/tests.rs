@@ -1,7 +1,7 @@
 use std::sync::mpsc;
 use std::time::Duration;
 
-use super::{aside, is_needed};
+use super::{aside, is_request_thread};
 use crate::threads::unbroken::RunToCompletion;
 use crate::threads::workers::Threads;
 
@@ -17,9 +17,9 @@ fn long_work_leaves_the_thread_that_serves_others() {
     let (say, hear) = mpsc::channel();
     threads.workers().spawn(async move {
         let work = RunToCompletion::new(async {
-            let before = (thread(), is_needed());
+            let before = (thread(), is_request_thread());
             aside().await;
-            let there = (thread(), is_needed());
+            let there = (thread(), is_request_thread());
             aside().await;
             (before, there, thread())
         });

@@ -96,7 +96,7 @@ impl Share {
 
     /// Returns whether its next turn bypasses the limit. Such a turn occupies no slot, so it cannot
     /// starve other parties.
-    fn passes(&self) -> bool {
+    fn bypasses_limit(&self) -> bool {
         self.running == 0 && self.party.is_urgent()
     }
 
@@ -139,7 +139,7 @@ impl Shares {
         if self.waiting == 0 && capacity.has_slot(share, self.running) {
             self.clock = share.used;
             share.used += cost.unwrap_or_default();
-            self.running += usize::from(!share.passes());
+            self.running += usize::from(!share.bypasses_limit());
             share.running += 1;
             return None;
         }
@@ -172,7 +172,7 @@ impl Shares {
         } else {
             share.used += measured;
             share.running -= 1;
-            let occupied = usize::from(!share.passes());
+            let occupied = usize::from(!share.bypasses_limit());
             self.running -= occupied;
         }
     }
@@ -204,7 +204,7 @@ impl Shares {
                 // usages of their parties cannot be compared yet.
                 let is_due = waiter.cost.is_none() || share.used == of_active;
                 capacity.has_slot(share, running)
-                    || share.passes()
+                    || share.bypasses_limit()
                     || (share.running == 0 && has_reserve && is_due)
             })
         };
@@ -215,7 +215,7 @@ impl Shares {
             .min_by_key(|share| (share.used, share.calls()))?;
         let waiter = share.waiters.pop_front()?;
         share.used += waiter.cost.unwrap_or_default();
-        self.running += usize::from(!share.passes());
+        self.running += usize::from(!share.bypasses_limit());
         share.running += 1;
         self.clock = self.clock.max(of_waiting);
         self.waiting -= 1;
