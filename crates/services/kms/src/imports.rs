@@ -218,7 +218,7 @@ impl Operation for ImportKeyMaterial {
             expires,
             description,
         };
-        let changes = imports::take_in(core, key, incoming).await?;
+        let changes = imports::import_material(core, key, incoming).await?;
         let answer = ImportKeyMaterialResponse {
             key_id: Some(key.arn.as_str().into()),
             key_material_id: shown_id(key, &unwrapped.material_id).map(Into::into),

@@ -6,7 +6,7 @@
 
 mod derived;
 mod private_keys;
-mod taken;
+mod token_cache;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use crate::storage::records::{
 };
 
 pub use private_keys::spec_of;
-use taken::Taken;
+use token_cache::TokenCache;
 
 /// LocalStack documentation, KMS, "Custom IDs for KMS keys via tags" and "Custom Key Material for KMS Keys via Tags".
 const ID_TAG: &str = "_custom_id_";
@@ -55,7 +55,7 @@ pub struct ChosenKey {
     pub materials: Vec<Material>,
     /// Its automatic rotation, if any.
     pub rotation: Option<Rotation>,
-    taken: Taken,
+    token_cache: TokenCache,
 }
 
 /// Material for a key.
@@ -81,14 +81,18 @@ pub struct Rotation {
 pub struct ChosenAccessKey {
     pub id: String,
     pub secret: Secret<String>,
-    taken: Taken,
+    token_cache: TokenCache,
 }
 
 impl ChosenAccessKey {
     /// An access key with this id and secret.
     pub fn new(id: String, secret: Secret<String>) -> Self {
-        let taken = Taken::default();
-        Self { id, secret, taken }
+        let token_cache = TokenCache::default();
+        Self {
+            id,
+            secret,
+            token_cache,
+        }
     }
 
     /// Returns the secret, wrapped by the key process. The caller must hold the guard from
@@ -98,12 +102,12 @@ impl ChosenAccessKey {
         state: &State,
         attributes: Attributes<'_>,
     ) -> Result<Vec<u8>, CallError> {
-        if let Some(again) = self.taken.again(state, 0).await {
-            return Ok(again.token);
+        if let Some(rewrapped) = self.token_cache.rewrap(state, 0).await {
+            return Ok(rewrapped.token);
         }
         let secret = self.secret.expose().as_bytes();
-        let made = material::take_in(state, attributes, secret).await?;
-        Ok(self.taken.noted(0, made).token)
+        let made = material::import_plaintext(state, attributes, secret).await?;
+        Ok(self.token_cache.insert(0, made).token)
     }
 }
 
@@ -164,7 +168,7 @@ impl ChosenKey {
             id: Some(id),
             materials,
             rotation,
-            taken: Taken::default(),
+            token_cache: TokenCache::default(),
         }
     }
 
@@ -210,9 +214,10 @@ impl ChosenKey {
         }
         record.state = KeyState::Enabled;
         for (rotations, chosen) in (0..).zip(&self.materials) {
-            let made = match self.taken.again(state, rotations).await {
-                Some(again) => again,
-                None => (self.taken).noted(rotations, take_in(state, record, chosen).await?),
+            let made = match self.token_cache.rewrap(state, rotations).await {
+                Some(rewrapped) => rewrapped,
+                None => (self.token_cache)
+                    .insert(rotations, import_chosen(state, record, chosen).await?),
             };
             let made = MaterialRecord::new(made.material_id, made.token);
             if record.materials.iter().any(|known| known.id == made.id) {
@@ -231,7 +236,11 @@ impl ChosenKey {
     }
 }
 
-async fn take_in(state: &State, record: &KeyRecord, chosen: &Material) -> Result<NewKey, Failure> {
+async fn import_chosen(
+    state: &State,
+    record: &KeyRecord,
+    chosen: &Material,
+) -> Result<NewKey, Failure> {
     let unfit = || {
         invalid(text::key_material_unfit(
             record.spec.wire().as_str(),

@@ -17,7 +17,7 @@ use strongroom_key_protocol::key::MaterialId;
 use crate::failure::Failure;
 use crate::keys::material;
 use crate::keys::multi_region::{put_related, related};
-use crate::keys::rotation::noted;
+use crate::keys::rotation::with_service_event;
 use crate::state::State;
 use crate::storage::key::Key;
 use crate::storage::records::{
@@ -45,7 +45,7 @@ pub struct Incoming {
 ///
 /// # Errors
 /// IncorrectKeyMaterialException, KMSInvalidStateException.
-pub async fn take_in(
+pub async fn import_material(
     state: &State,
     key: &Arc<Key>,
     incoming: Incoming,
@@ -176,7 +176,7 @@ pub async fn delete(
     if pending {
         return change_pending(state, key, id, |record| {
             if record.region == key.name.region {
-                record.give_up(|one| one.id == *id);
+                record.remove_tokens(|one| one.id == *id);
             }
         })
         .map(Some);
@@ -205,7 +205,7 @@ pub(crate) async fn expire(state: &State, key: &Arc<Key>, due: Millis) -> Result
             ("keyId", key.name.id.as_str()),
             ("keyMaterialId", hex::encode(&expired.id).as_str()),
         ]);
-        changes = noted(state, changes, "DeleteExpiredKeyMaterial", key, details)?;
+        changes = with_service_event(state, changes, "DeleteExpiredKeyMaterial", key, details)?;
     }
     state.records.commit(changes.using_reserve()).await?;
     tracing::info!(key = %key.arn, "imported key material expired");
@@ -220,7 +220,7 @@ async fn without(
     is_gone: impl Fn(&MaterialRecord) -> bool,
 ) -> Result<KeyRecord, Failure> {
     let mut record = key.record.clone();
-    record.give_up(is_gone);
+    record.remove_tokens(is_gone);
     let next = record.state_of_material();
     material::in_state(state, record, next).await
 }
@@ -301,7 +301,7 @@ impl KeyRecord {
     }
 
     /// Removes the tokens of the materials that `is_gone` selects, but keeps their entries.
-    fn give_up(&mut self, is_gone: impl Fn(&MaterialRecord) -> bool) {
+    fn remove_tokens(&mut self, is_gone: impl Fn(&MaterialRecord) -> bool) {
         for gone in self.materials.iter_mut().filter(|one| is_gone(one)) {
             gone.token = None;
             gone.expires = None;

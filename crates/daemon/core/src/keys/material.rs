@@ -113,13 +113,13 @@ pub(crate) async fn import(
 ) -> Result<NewKey, CallError> {
     let identity = KeyName::of(record).identity();
     let attributes = attributes(record, &identity, Origin::Imported);
-    take_in(state, attributes, material).await
+    import_plaintext(state, attributes, material).await
 }
 
 /// Imports plaintext `material` into the key process. Like all imported material, it is encrypted
 /// to a wrapping key, here one generated for this import alone. That key uses SM2, which takes a
 /// few milliseconds where RSA takes a hundred.
-pub(crate) async fn take_in(
+pub(crate) async fn import_plaintext(
     state: &State,
     attributes: Attributes<'_>,
     material: &[u8],

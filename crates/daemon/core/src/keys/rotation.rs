@@ -80,7 +80,7 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
             let owner = MaterialOwnerRecord::of(record);
             changes = changes.put_material_owner(&record.region, &current.id, &owner);
         }
-        changes = noted(
+        changes = with_service_event(
             state,
             changes,
             "RotateKey",
@@ -211,7 +211,7 @@ impl MaterialRecord {
 }
 
 /// Adds to `changes` the audit record of an operation that the service performs on `key` by itself.
-pub(crate) fn noted(
+pub(crate) fn with_service_event(
     state: &State,
     changes: Changes,
     operation: &str,

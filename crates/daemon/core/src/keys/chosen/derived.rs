@@ -95,9 +95,9 @@ fn on_curve(spec: KeySpec, numbers: impl Fn(u8) -> Secret<Vec<u8>>) -> Option<Se
         let key = Secret::new(sequence(&[&[INTEGER, 1, 1], number.expose()]));
         as_pkcs8(spec, key.expose())
     });
-    let is_one = |key: &Secret<Vec<u8>>| match spec {
+    let is_valid_key = |key: &Secret<Vec<u8>>| match spec {
         KeySpec::Sm2 => Sm2KeyPair::from_pkcs8(key.expose()).is_ok(),
         _ => EcKeyPair::from_pkcs8(key.expose()).is_ok(),
     };
-    keys.find(is_one)
+    keys.find(is_valid_key)
 }

@@ -14,7 +14,7 @@ const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
 const ON_CURVE: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01";
 
 /// The specs that can be detected from a private key.
-const TOLD: &[KeySpec] = &[
+const DETECTABLE_SPECS: &[KeySpec] = &[
     KeySpec::EccNistP256,
     KeySpec::EccNistP384,
     KeySpec::EccNistP521,
@@ -28,7 +28,10 @@ const TOLD: &[KeySpec] = &[
 /// other key.
 pub fn spec_of(der: &[u8]) -> Option<&'static str> {
     let fits = |spec: &&KeySpec| is_of(**spec, as_pkcs8(**spec, der).expose());
-    TOLD.iter().find(fits).map(|spec| spec.wire().as_str())
+    DETECTABLE_SPECS
+        .iter()
+        .find(fits)
+        .map(|spec| spec.wire().as_str())
 }
 
 fn is_of(spec: KeySpec, pkcs8: &[u8]) -> bool {

@@ -12,20 +12,20 @@ use crate::state::State;
 
 /// The tokens of one key's materials, by index.
 #[derive(Default)]
-pub(super) struct Taken(Mutex<BTreeMap<u32, (MaterialId, Vec<u8>)>>);
+pub(super) struct TokenCache(Mutex<BTreeMap<u32, (MaterialId, Vec<u8>)>>);
 
-impl Taken {
+impl TokenCache {
     /// Rewraps the cached token at the index `place`. Returns `None` if there is none, or if the
     /// key process refuses it, as it does once the token's domain key is retired.
-    pub(super) async fn again(&self, state: &State, place: u32) -> Option<NewKey> {
+    pub(super) async fn rewrap(&self, state: &State, place: u32) -> Option<NewKey> {
         let (material_id, token) = self.tokens().get(&place).cloned()?;
-        let again = state.key_process.call(&Rewrap { token: &token }).await;
-        let token = again.ok()?.token;
+        let rewrapped = state.key_process.call(&Rewrap { token: &token }).await;
+        let token = rewrapped.ok()?.token;
         Some(NewKey { token, material_id })
     }
 
     /// Caches the token at this index, and returns `made`.
-    pub(super) fn noted(&self, place: u32, made: NewKey) -> NewKey {
+    pub(super) fn insert(&self, place: u32, made: NewKey) -> NewKey {
         let known = (made.material_id, made.token.clone());
         self.tokens().insert(place, known);
         made
