@@ -452,7 +452,7 @@ impl<'c> Call<'c> {
     ///
     /// Like a request with a wrong signature, an unauthenticated call leaves no audit record, so
     /// that clients without credentials cannot fill the log.
-    pub(crate) fn is_nobodys(&self) -> bool {
+    pub(crate) fn is_unauthenticated(&self) -> bool {
         match self.caller.identity {
             Identity::Web(_) => self.web_identity.get().is_none(),
             Identity::Anonymous => true,

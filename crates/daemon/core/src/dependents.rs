@@ -205,7 +205,7 @@ pub async fn find(
 
 /// Returns whether dependents can postpone the deletion of `key`. A development server deletes the
 /// key on its date regardless of dependents, as AWS does.
-pub fn can_hold(core: &Core, key: &KeyRecord) -> bool {
+pub fn can_postpone_deletion(core: &Core, key: &KeyRecord) -> bool {
     core.hooks().is_none()
         && key.loss_confirmed.is_none()
         && key.deletion != Some(Millis::DELETION_BEGUN)

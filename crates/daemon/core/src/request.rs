@@ -292,7 +292,7 @@ pub async fn lock_and_reauthorize<'r, O: Operation>(
 /// Writes the audit record of a call, unless it was committed with a change. Returns `result`, or
 /// an error if the record cannot be written.
 pub async fn record(call: &Call<'_>, result: Result<Vec<u8>, Failure>) -> Result<Vec<u8>, Failure> {
-    if call.is_committed() || call.is_nobodys() {
+    if call.is_committed() || call.is_unauthenticated() {
         return result;
     }
     // It is unknown whether the commit took effect. If it did, it included a record of success,

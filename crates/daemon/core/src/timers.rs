@@ -248,7 +248,7 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
 }
 
 /// Maintains the signing keys of the audit log in the folder `log` until `core` is closed.
-pub async fn look_after_audit_keys(core: Weak<Core>, log: PathBuf) {
+pub async fn maintain_audit_keys(core: Weak<Core>, log: PathBuf) {
     runner::repeat(core, AuditKeys { log }).await;
 }
 
@@ -336,7 +336,9 @@ async fn run_due_timer(core: &Core, name: &KeyName) -> Result<(), Failure> {
             Some(deadline) => postpone_deletion(core, &key, deadline).await,
             // Dependents may postpone this deletion, so `unneeded_keys` searches for them and
             // deletes the key.
-            None if dependents::can_hold(core, &key.record) => expire_overdue(core, &key).await,
+            None if dependents::can_postpone_deletion(core, &key.record) => {
+                expire_overdue(core, &key).await
+            }
             None => delete(core, &key).await,
         },
         TimerKind::Rotation => rotation::rotate_by_plan(core, &key).await,

@@ -946,7 +946,7 @@ impl Server {
     async fn start_jobs(&self, core: &Arc<Core>, log: PathBuf) {
         strongroom_workers::spawn(timers::run(Arc::downgrade(core)));
         strongroom_workers::spawn(migration::run(self.itself.clone(), Arc::downgrade(core)));
-        let audit_keys = timers::look_after_audit_keys(Arc::downgrade(core), log.clone());
+        let audit_keys = timers::maintain_audit_keys(Arc::downgrade(core), log.clone());
         strongroom_workers::spawn(audit_keys);
         if let Some(delivery) = &self.delivery {
             let (core, delivery) = (Arc::downgrade(core), Arc::clone(delivery));

@@ -279,7 +279,7 @@ fn live(key: &KeyRecord, dependents: &Dependents) -> NeededKeyRecord {
 /// Reports a key that is held past its date only because its dependents cannot be determined.
 fn undetermined(core: &Core, key: &KeyRecord, dependents: &Dependents) -> Option<Finding> {
     let gap = dependents.gaps.first()?;
-    let is_held = dependents::can_hold(core, key)
+    let is_held = dependents::can_postpone_deletion(core, key)
         && key.deletion.is_some_and(|date| core.is_window_over(date))
         && !dependents.is_live_in(key.account);
     is_held.then(|| {
@@ -317,7 +317,8 @@ fn describe(core: &Core, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -
         ),
     };
     let owner = needed.key.account;
-    let is_held = stored.is_some_and(|key| is_pending(key) && dependents::can_hold(core, key));
+    let is_held =
+        stored.is_some_and(|key| is_pending(key) && dependents::can_postpone_deletion(core, key));
     let findings = needed.kinds.iter().map(|(account, kinds)| {
         let kinds = kinds.join(", ");
         let (state, next_step) = match is_held && account == owner.as_str() {

@@ -367,7 +367,7 @@ fn aliases_of_key(
         let text = text::denied_unseen(&caller.arn, "kms:ListAliases");
         refuse_with(KmsException::AccessDenied, text)
     };
-    if resolve::is_nobodys(key_id.as_str(), region) {
+    if resolve::has_invalid_account(key_id.as_str(), region) {
         return Err(unseen());
     }
     let reference = Reference::parse(key_id.as_str(), Naming::Key, caller, region)?;

@@ -4,13 +4,13 @@ mod buckets;
 mod conditions;
 mod decision;
 mod denial;
+mod denial_details;
 pub mod documents;
 mod entities;
 pub mod key_reads;
 mod recorded;
 mod roles;
 pub mod secrets;
-mod told;
 mod versions;
 
 use std::borrow::Cow;
@@ -434,7 +434,7 @@ impl<'r> TargetCheck<'r, '_> {
     fn reference(&self, text: &str, naming: Naming) -> Result<Reference, Failure> {
         let (caller, region) = (&self.call.caller, &self.call.region);
         let reference = Reference::parse(text, naming, caller, region);
-        reference.map_err(|refusal| match resolve::is_nobodys(text, region) {
+        reference.map_err(|refusal| match resolve::has_invalid_account(text, region) {
             true => self.unseen(),
             false => refusal.into(),
         })

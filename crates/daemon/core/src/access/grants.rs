@@ -3,8 +3,8 @@
 //! `policy` evaluates the effect of a matching grant. An unreadable grant is an error, and
 //! therefore a denial.
 
+mod applicable;
 mod constraints;
-mod speaking;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -23,8 +23,8 @@ use crate::storage::repository::{Changes, Repository};
 use crate::threads::locks::LockClass;
 use crate::unsealed::Core;
 
-pub(crate) use speaking::{matching, retiring};
-pub use speaking::{names, operation};
+pub(crate) use applicable::{matching, retiring};
+pub use applicable::{names, operation};
 
 /// Locks the grants of a key, by key name. Each change of a grant also rewrites the key's grant
 /// count, so concurrent changes would conflict.

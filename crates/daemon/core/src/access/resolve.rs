@@ -145,13 +145,13 @@ fn existing(records: &Repository, name: &KeyName) -> Result<Arc<Key>, Failure> {
 }
 
 /// Returns whether `text` is a KMS ARN in `region` with an invalid account ID.
-pub fn is_nobodys(text: &str, region: &Region) -> bool {
-    let is_nobodys = |arn: Arn| {
+pub fn has_invalid_account(text: &str, region: &Region) -> bool {
+    let has_invalid_account = |arn: Arn| {
         arn.service() == "kms"
             && arn.region() == region.as_str()
             && arn.account().parse::<AccountId>().is_err()
     };
-    text.parse().is_ok_and(is_nobodys)
+    text.parse().is_ok_and(has_invalid_account)
 }
 
 /// Returns whether `text` is an ARN in a Region other than `region`.

@@ -16,7 +16,7 @@ use crate::usage::series::{self, Origin};
 /// Records a finished call. The latency of a denied call is omitted, because it could reveal
 /// whether a hidden resource exists.
 pub(super) fn note(call: &Call<'_>, failure: Option<&Failure>, duration: Duration) {
-    if call.is_nobodys() {
+    if call.is_unauthenticated() {
         return;
     }
     let (measurements, time) = (&call.core.measurements, call.core.env.clock.now());

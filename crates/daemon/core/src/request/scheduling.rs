@@ -27,7 +27,7 @@ const LONG_READS: &[&str] = &[
 ];
 
 pub(super) fn party(call: &Call<'_>) -> Party {
-    if call.is_nobodys() {
+    if call.is_unauthenticated() {
         Party::Anonymous
     } else if call.op.audit == AuditClass::Mutation
         && StoragePriority::of(call.op) != StoragePriority::Ordinary

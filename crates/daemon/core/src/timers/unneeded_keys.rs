@@ -113,7 +113,7 @@ async fn due_keys(core: &Core) -> Result<BTreeMap<AccountId, Vec<Arc<Key>>>, Fai
 
 fn is_due(core: &Core, key: &Key) -> bool {
     let record = &key.record;
-    dependents::can_hold(core, record)
+    dependents::can_postpone_deletion(core, record)
         && record
             .deletion
             .is_some_and(|date| core.is_window_over(date))

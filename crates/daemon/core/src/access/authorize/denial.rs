@@ -19,7 +19,7 @@ pub(super) fn refusal(
             text::denied_without(caller_arn, action, place, policy_type.name())
         }
         Denial::Explicit(at) => {
-            let name = name_of(at, policies).and_then(|name| told(name, action));
+            let name = name_of(at, policies).and_then(|name| displayed_name(name, action));
             text::denied_explicitly(caller_arn, action, place, at.policy_type.name(), name)
         }
         // A look-up failed, so it is unknown which policy would have allowed the request.
@@ -43,7 +43,7 @@ fn name_of<'p>(at: &At, policies: &'p Policies<Named>) -> Option<&'p PolicyName>
 }
 
 /// Returns the policy name to show in the message. IAM does not name inline policies.
-fn told<'p>(name: &'p PolicyName, action: &str) -> Option<&'p str> {
+fn displayed_name<'p>(name: &'p PolicyName, action: &str) -> Option<&'p str> {
     match name {
         PolicyName::Inline(_) if action.starts_with("iam:") => None,
         PolicyName::Inline(name) | PolicyName::Managed(name) => Some(name),

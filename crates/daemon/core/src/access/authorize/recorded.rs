@@ -4,8 +4,8 @@
 use strongroom_policy::{Arn, At, Context, Denial, PolicyType, Values, unmet};
 
 use super::conditions::RequestContext;
+use super::denial_details::condition;
 use super::documents::PolicyDocument;
-use super::told::condition;
 use super::{Denied, Requester, ResourceRef};
 use crate::failure::Failure;
 use crate::identity::{Caller, Identity, root_arn, user_arn};

@@ -80,7 +80,7 @@ impl<'r> TargetCheck<'r, '_> {
         let role = found.filter(is_meant).ok_or_else(|| self.denied_token())?;
         let fill = |keys: &mut Keys<'r>| {
             (self.fill)(keys);
-            bring(who, keys);
+            add_claim_keys(who, keys);
             keys.truth("sts:roleauthorizedbyidp", is_named);
         };
         let provider = who.provider_arn(partition, &account);
@@ -220,7 +220,7 @@ fn inherit<'r>(caller: &'r Caller, keys: &mut Keys<'r>) {
 }
 
 /// Adds the condition keys from the claims of an OIDC token.
-fn bring<'r>(who: &'r WebIdentity, keys: &mut Keys<'r>) {
+fn add_claim_keys<'r>(who: &'r WebIdentity, keys: &mut Keys<'r>) {
     if !keys.has(SESSION_NAME) {
         let name = who.session_name.as_ref();
         keys.maybe(SESSION_NAME, name.map(|name| name.as_str()));

@@ -170,7 +170,7 @@ impl Requester<'_> {
 }
 
 fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
-    let mut told: Vec<ConditionRecord> = REPORTED_KEYS
+    let mut reported: Vec<ConditionRecord> = REPORTED_KEYS
         .iter()
         .chain(context.core.catalog.condition_keys(context.action))
         .filter_map(|key| condition(context, key))
@@ -181,12 +181,13 @@ fn conditions(context: &RequestContext<'_, '_>) -> Vec<ConditionRecord> {
     };
     let keys = context.keys();
     let pairs = keys.context_pairs().iter();
-    told.extend(pairs.map(|(key, value)| one("kms:EncryptionContext:", key, value)));
+    reported.extend(pairs.map(|(key, value)| one("kms:EncryptionContext:", key, value)));
     let tags = keys.request_tag_pairs().iter();
-    told.extend(tags.map(|(key, value)| one("aws:RequestTag/", key, value)));
+    reported.extend(tags.map(|(key, value)| one("aws:RequestTag/", key, value)));
     let of_resource = context.resource_tag_records().iter();
-    told.extend(of_resource.map(|TagRecord { key, value }| one("aws:ResourceTag/", key, value)));
-    told
+    reported
+        .extend(of_resource.map(|TagRecord { key, value }| one("aws:ResourceTag/", key, value)));
+    reported
 }
 
 pub(super) fn condition(context: &RequestContext<'_, '_>, key: &str) -> Option<ConditionRecord> {

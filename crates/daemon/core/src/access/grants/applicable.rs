@@ -75,10 +75,10 @@ pub(crate) fn retiring(requester: &Requester<'_>, grant: &GrantRecord) -> Option
     let grantee = may_retire.then_some(&terms.grantee);
     let parties = [terms.retiring.as_ref(), grantee];
     let names = names(&requester.caller).into_iter();
-    let speaking = names.filter(|(name, _)| parties.contains(&Some(name)));
+    let named = names.filter(|(name, _)| parties.contains(&Some(name)));
     let issuer = terms.issuer;
     let of_issuer = (issuer == requester.caller.account).then_some(Word::Account);
-    let words = speaking.map(|(_, word)| word).chain(of_issuer);
+    let words = named.map(|(_, word)| word).chain(of_issuer);
     words.max().map(|speaks| GrantMatch { speaks, issuer })
 }
 
