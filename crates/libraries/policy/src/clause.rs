@@ -5,11 +5,11 @@ use std::net::IpAddr;
 
 use strongroom_base::network::Network;
 
-use crate::answers::Answers;
 use crate::context::{Context, Undetermined, Values, folded};
+use crate::context_cache::ContextCache;
 use crate::document::{Comparison, Condition, Effect, SetOperator, Version};
 use crate::pattern::{Symbol, matches};
-use crate::resource::cut;
+use crate::resource::split_arn;
 use crate::spellings;
 use crate::template::{Resolved, Template, symbols_fit};
 use crate::value::{Decimal, is_base64, parse_block, parse_bool, parse_date, same_bytes};
@@ -71,7 +71,7 @@ pub(crate) fn is_readable(comparison: Comparison, value: &str, version: Version)
         | C::StringLike
         | C::StringNotLike => template().is_ok(),
         C::ArnEquals | C::ArnLike | C::ArnNotEquals | C::ArnNotLike => match template() {
-            Ok(Template::Plain(text)) => cut(&text).is_some(),
+            Ok(Template::Plain(text)) => split_arn(&text).is_some(),
             Ok(Template::Pieces(_)) => true,
             Err(_) => false,
         },
@@ -110,22 +110,22 @@ impl Clause {
     pub(crate) fn holds<'a>(
         &'a self,
         effect: Effect,
-        answers: &Answers<'a>,
+        context_cache: &ContextCache<'a>,
     ) -> Result<bool, Undetermined> {
         if let Test::Date(relation, _) | Test::Number(relation, _) = &self.test
-            && let Some(period) = answers.context().period()
-            && let Some(holds) = self.holds_throughout(*relation, period, answers.context())
+            && let Some(period) = context_cache.context().period()
+            && let Some(holds) = self.holds_throughout(*relation, period, context_cache.context())
         {
             return Ok(holds);
         }
-        answers
+        context_cache
             .test(&self.key, |values| {
-                self.holds_of_values(values, answers.context())
+                self.holds_of_values(values, context_cache.context())
             })
             .or_else(|Undetermined| {
                 let variables = self.test.templates().iter().flat_map(Template::variables);
                 let keys = std::iter::once(&*self.written_key).chain(variables);
-                spellings::test_each(effect, keys, answers.context(), &|context| {
+                spellings::test_each(effect, keys, context_cache.context(), &|context| {
                     self.holds_of_values(&context.values(&self.key)?, context)
                 })
             })
@@ -398,12 +398,12 @@ fn is_arn_like(
     value: &str,
     context: &dyn Context,
 ) -> Result<bool, Undetermined> {
-    let Some(parts) = cut(value) else {
+    let Some(parts) = split_arn(value) else {
         return Ok(false);
     };
     Ok(match pattern.pattern(context, value.len())? {
         None => false,
-        Some(Resolved::Plain(text)) => cut(text).is_some_and(|patterns| {
+        Some(Resolved::Plain(text)) => split_arn(text).is_some_and(|patterns| {
             let mut pairs = patterns.iter().zip(parts);
             pairs.all(|(pattern, part)| matches(pattern, part))
         }),
@@ -411,8 +411,8 @@ fn is_arn_like(
     })
 }
 
-/// Matches an ARN part by part. The pattern is split at its first five colons, as [`cut`] splits an
-/// ARN.
+/// Matches an ARN part by part. The pattern is split at its first five colons, as [`split_arn`]
+/// splits an ARN.
 fn symbols_fit_parts(symbols: &[Symbol], parts: [&str; 6]) -> bool {
     let mut patterns = symbols.splitn(6, |symbol| *symbol == Symbol::Char(':'));
     parts.iter().all(|part| {

@@ -5,15 +5,15 @@ pub(crate) mod excerpt;
 mod index;
 
 use self::index::Index;
-use crate::answers::Answers;
 use crate::case::{Caller, Case, Word};
 use crate::clause::Clause;
 use crate::context::{Context, Undetermined};
+use crate::context_cache::ContextCache;
 use crate::document::{Effect, Listed, Statement};
 use crate::names::Names;
 use crate::pattern::{ActionPattern, matches_ignoring_case};
 use crate::policy::{Grammar, Policy};
-use crate::resource::{Cut, ResourcePattern, cut};
+use crate::resource::{ArnParts, ResourcePattern, split_arn};
 use crate::spellings;
 
 /// A policy compiled for evaluation.
@@ -46,11 +46,11 @@ enum Resources {
 /// The parts of a request that statements are matched against.
 pub(crate) struct PolicyRequest<'q> {
     action: &'q str,
-    resource: Option<Cut<'q>>,
+    resource: Option<ArnParts<'q>>,
     caller: &'q Caller<'q>,
     /// The caller's permissions boundary.
     boundary: Option<&'q CompiledPolicy>,
-    answers: Answers<'q>,
+    context_cache: ContextCache<'q>,
     /// The effect whose statements are assumed to match if they depend on an undetermined key. It
     /// is `None` when a real request is authorized.
     pub(crate) favoured: Option<Effect>,
@@ -60,10 +60,10 @@ impl<'q> PolicyRequest<'q> {
     pub(crate) fn of(case: &Case<'q>) -> Self {
         Self {
             action: case.action,
-            resource: case.resource.arn.and_then(cut),
+            resource: case.resource.arn.and_then(split_arn),
             caller: case.caller,
             boundary: case.own_boundary(),
-            answers: Answers::of(case.context),
+            context_cache: ContextCache::of(case.context),
             favoured: None,
         }
     }
@@ -299,7 +299,7 @@ impl CompiledStatement {
         };
         let matches = self.has_action(question.action)
             && match question.favoured {
-                None => self.has_resource(question)? && self.holds(&question.answers)?,
+                None => self.has_resource(question)? && self.holds(&question.context_cache)?,
                 Some(favoured) => self.holds_favouring(favoured, question),
             };
         Ok(matches.then_some(word))
@@ -313,7 +313,7 @@ impl CompiledStatement {
         self.has_resource(question).unwrap_or(assumed)
             && self.clauses.iter().all(|clause| {
                 clause
-                    .holds(self.effect, &question.answers)
+                    .holds(self.effect, &question.context_cache)
                     .unwrap_or(assumed)
             })
     }
@@ -347,16 +347,16 @@ impl CompiledStatement {
             Listed::These(patterns) => any_fits(patterns, question, context),
             Listed::AllBut(patterns) => Ok(!any_fits(patterns, question, context)?),
         };
-        let context = question.answers.context();
+        let context = question.context_cache.context();
         test(context).or_else(|Undetermined| {
             let keys = listed.values().iter().flat_map(ResourcePattern::variables);
             spellings::test_each(self.effect, keys, context, &test)
         })
     }
 
-    fn holds<'a>(&'a self, answers: &Answers<'a>) -> Result<bool, Undetermined> {
+    fn holds<'a>(&'a self, context_cache: &ContextCache<'a>) -> Result<bool, Undetermined> {
         for clause in &self.clauses {
-            if !clause.holds(self.effect, answers)? {
+            if !clause.holds(self.effect, context_cache)? {
                 return Ok(false);
             }
         }

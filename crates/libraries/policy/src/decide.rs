@@ -126,7 +126,7 @@ impl<'c> Evaluation<'c> {
         };
         let path = self.path(word)?;
         let beside = matches!(self.case.resource_policy, ResourcePolicy::Beside(_));
-        if beside && path == Path::Own && self.is_same_account() {
+        if beside && path == Path::IdentityAndLimits && self.is_same_account() {
             return self.own();
         }
         let policy_type = PolicyType::Resource;
@@ -164,14 +164,14 @@ impl<'c> Evaluation<'c> {
     fn path(&self, word: Word) -> Result<Path, Denial> {
         if self.case.caller.kind.is_outside_accounts() {
             return match word {
-                Word::Direct => Ok(Path::Yes),
+                Word::Direct => Ok(Path::Unconditional),
                 Word::Role | Word::Account => Err(Denial::Missing(PolicyType::Resource)),
             };
         }
         if self.is_same_account() {
             Ok(Path::at_home(word))
         } else {
-            Ok(Path::Own)
+            Ok(Path::IdentityAndLimits)
         }
     }
 
@@ -198,15 +198,15 @@ impl<'c> Evaluation<'c> {
         if outside || self.is_same_account() || own_issuer {
             Path::at_home(grant.speaks)
         } else {
-            Path::Own
+            Path::IdentityAndLimits
         }
     }
 
     fn follow(&self, path: Path) -> Result<Matched, Denial> {
         match path {
-            Path::Yes => Ok(Matched::default()),
+            Path::Unconditional => Ok(Matched::default()),
             Path::Limits => self.limits(),
-            Path::Own => self.own(),
+            Path::IdentityAndLimits => self.own(),
         }
     }
 
@@ -285,20 +285,20 @@ impl<'c> Evaluation<'c> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Path {
     /// No further policy.
-    Yes,
+    Unconditional,
     /// The permissions boundary, then the session policies.
     Limits,
     /// The identity policies, then the permissions boundary, then the session policies.
-    Own,
+    IdentityAndLimits,
 }
 
 impl Path {
     /// Returns the path for access within one account.
     fn at_home(word: Word) -> Self {
         match word {
-            Word::Direct => Self::Yes,
+            Word::Direct => Self::Unconditional,
             Word::Role => Self::Limits,
-            Word::Account => Self::Own,
+            Word::Account => Self::IdentityAndLimits,
         }
     }
 }

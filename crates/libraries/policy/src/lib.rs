@@ -5,7 +5,6 @@
 //! allows a request.
 
 mod acceptance;
-mod answers;
 mod applicable;
 pub mod arn;
 mod aws_service;
@@ -15,6 +14,7 @@ mod clause;
 mod comparison;
 mod compiled;
 mod context;
+mod context_cache;
 mod decide;
 mod decision;
 pub mod document;

@@ -9,10 +9,10 @@ use crate::template::Template;
 const ARN_BYTES_MAX: usize = 2048;
 
 /// The six parts of an ARN: five without colons, and all that follows.
-pub(crate) type Cut<'a> = [&'a str; 6];
+pub(crate) type ArnParts<'a> = [&'a str; 6];
 
 /// Splits `text` at its first five colons. Returns `None` if it has fewer.
-pub(crate) fn cut(text: &str) -> Option<Cut<'_>> {
+pub(crate) fn split_arn(text: &str) -> Option<ArnParts<'_>> {
     let mut parts = text.splitn(6, ':');
     let mut next = || parts.next();
     Some([next()?, next()?, next()?, next()?, next()?, next()?])
@@ -68,7 +68,7 @@ impl ResourcePattern {
     /// Returns whether the ARN `found` matches. A request without a resource matches only `*`.
     pub(crate) fn fits(
         &self,
-        found: Option<&Cut<'_>>,
+        found: Option<&ArnParts<'_>>,
         context: &dyn Context,
     ) -> Result<bool, Undetermined> {
         let (heads, last) = match self {

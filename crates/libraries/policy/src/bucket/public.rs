@@ -5,7 +5,7 @@ use crate::context::folds_to;
 use crate::document::{Comparison, Condition, Effect, Listed, SetOperator, Statement};
 use crate::policy::Policy;
 use crate::principal::Principal;
-use crate::resource::cut;
+use crate::resource::split_arn;
 use crate::value::parse_block;
 
 /// Condition keys that make a statement non-public if it requires fixed values for them.
@@ -70,7 +70,7 @@ fn restricts(condition: &Condition) -> bool {
 }
 
 fn is_fixed(key: &str, value: &str) -> bool {
-    let value = match cut(value) {
+    let value = match split_arn(value) {
         // The name of an access point may vary if its account does not.
         Some([.., account, _]) if key == "s3:dataaccesspointarn" => account,
         _ => value,

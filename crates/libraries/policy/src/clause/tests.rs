@@ -1,8 +1,8 @@
 use serde_json::{Value, json};
 
 use super::Clause;
-use crate::answers::Answers;
 use crate::context::{Context, MapContext, Undetermined, Values};
+use crate::context_cache::ContextCache;
 use crate::document::Effect;
 use crate::policy::{Grammar, Policy};
 
@@ -42,7 +42,7 @@ fn context(value: &Value) -> MapContext {
 /// Checks the result of comparing the `request` value with the `policy` values under `operator`.
 fn check(operator: &str, policy: &Value, request: &Value, holds: bool) {
     let block = json!({operator: {"k:K": policy}});
-    let found = clause(&block).holds(Effect::Allow, &Answers::of(&context(request)));
+    let found = clause(&block).holds(Effect::Allow, &ContextCache::of(&context(request)));
     assert_eq!(found, Ok(holds), "{operator} {policy} {request}");
 }
 
@@ -136,8 +136,8 @@ fn an_allow_prefers_the_exact_spelling_and_a_deny_reads_all() {
         ("StringNotEquals", "k:other", "${k:Env}", false, true),
     ] {
         let clause = clause(&json!({operator: {key: value}}));
-        let found =
-            [Effect::Allow, Effect::Deny].map(|effect| clause.holds(effect, &Answers::of(&tags)));
+        let found = [Effect::Allow, Effect::Deny]
+            .map(|effect| clause.holds(effect, &ContextCache::of(&tags)));
         assert_eq!(
             found,
             [Ok(in_allow), Ok(in_deny)],
@@ -163,7 +163,7 @@ fn conditions_agree_with_those_observed_on_aws() {
         );
         let clause = clause(&json!({operator: {"k:k": policy}}));
         assert_eq!(
-            clause.holds(Effect::Allow, &Answers::of(&Tags(&tags))),
+            clause.holds(Effect::Allow, &ContextCache::of(&Tags(&tags))),
             Ok(holds),
             "{policy}"
         );
@@ -439,14 +439,14 @@ fn what_cannot_be_had_is_not_absent() {
     ] {
         let clause = clause(&json!({operator: {"k:k": "x"}}));
         assert_eq!(
-            clause.holds(Effect::Allow, &Answers::of(&Failing)),
+            clause.holds(Effect::Allow, &ContextCache::of(&Failing)),
             Err(Undetermined),
             "{operator}"
         );
     }
     let clause = clause(&json!({"Null": {"k:k": "true"}}));
     assert_eq!(
-        clause.holds(Effect::Allow, &Answers::of(&Failing)),
+        clause.holds(Effect::Allow, &ContextCache::of(&Failing)),
         Err(Undetermined)
     );
 }

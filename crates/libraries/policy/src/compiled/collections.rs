@@ -9,7 +9,7 @@ use crate::case::Case;
 use crate::context::{Context, Undetermined};
 use crate::document::{Effect, Listed};
 use crate::pattern::matches_ignoring_case;
-use crate::resource::{Cut, ResourcePattern, cut};
+use crate::resource::{ArnParts, ResourcePattern, split_arn};
 use crate::template::{Piece, Template};
 
 /// How many members of a collection a statement can match.
@@ -94,7 +94,7 @@ impl CompiledPolicy {
         for prefix in prefixes {
             for path in [prefix, prefix.trim_end_matches('/')] {
                 let question = PolicyRequest {
-                    resource: cut(path),
+                    resource: split_arn(path),
                     ..PolicyRequest::of(listing)
                 };
                 if self.first_matching(Effect::Allow, &question)?.is_some() {
@@ -120,7 +120,7 @@ impl CompiledStatement {
     ) -> Coverage {
         let question = PolicyRequest::of(listing);
         let (Some(prefix), Some(_), Resources::Listed(listed)) =
-            (cut(prefix), self.names(&question), &self.resources)
+            (split_arn(prefix), self.names(&question), &self.resources)
         else {
             return Coverage::Nothing;
         };
@@ -135,7 +135,7 @@ impl CompiledStatement {
             (Listed::AllBut(_), Coverage::Whole) => Coverage::Nothing,
             _ => of_patterns,
         };
-        match self.holds(&question.answers) {
+        match self.holds(&question.context_cache) {
             Ok(true) => of_resources,
             Ok(false) => Coverage::Nothing,
             Err(Undetermined) => of_resources.min(undetermined),
@@ -145,7 +145,7 @@ impl CompiledStatement {
 
 /// Returns how much of the collection `prefix` the `pattern` matches. In doubt, that is
 /// [`Coverage::Part`].
-fn coverage(pattern: &ResourcePattern, prefix: &Cut<'_>, context: &dyn Context) -> Coverage {
+fn coverage(pattern: &ResourcePattern, prefix: &ArnParts<'_>, context: &dyn Context) -> Coverage {
     let (heads, last) = match pattern {
         ResourcePattern::Everything => return Coverage::Whole,
         ResourcePattern::Nothing => return Coverage::Nothing,

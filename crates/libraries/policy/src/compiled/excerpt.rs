@@ -8,13 +8,13 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{CompiledPolicy, CompiledStatement, PolicyRequest, Resources};
-use crate::answers::Answers;
 use crate::case::{Caller, Word};
 use crate::context::{Context, Undetermined};
+use crate::context_cache::ContextCache;
 use crate::document::{Effect, Listed, Statement};
 use crate::pattern::ActionPattern;
 use crate::policy::Policy;
-use crate::resource::{ResourcePattern, cut};
+use crate::resource::{ResourcePattern, split_arn};
 
 /// The estimated memory of a principal, resource or condition value, apart from its text.
 const VALUE_BYTES: usize = 96;
@@ -139,10 +139,10 @@ impl<'c> Classifier<'c> {
     ) {
         let question = PolicyRequest {
             action: "",
-            resource: cut(arn),
+            resource: split_arn(arn),
             caller: &self.caller,
             boundary: self.boundary,
-            answers: Answers::of(context),
+            context_cache: ContextCache::of(context),
             favoured: None,
         };
         signature.resource.clear();
@@ -167,7 +167,10 @@ fn match_any_action<'q>(statement: &'q CompiledStatement, question: &PolicyReque
     let Some(word) = statement.names(question) else {
         return Ok(None);
     };
-    Ok((statement.has_resource(question)? && statement.holds(&question.answers)?).then_some(word))
+    Ok(
+        (statement.has_resource(question)? && statement.holds(&question.context_cache)?)
+            .then_some(word),
+    )
 }
 
 fn is_unconditional(statement: &CompiledStatement) -> bool {

@@ -67,7 +67,7 @@ impl Index {
             if !prefixes.has_action(question.action) {
                 continue;
             }
-            match question.answers.context().values(key) {
+            match question.context_cache.context().values(key) {
                 Ok(Values::One(value)) => prefixes.find(&value, &mut found),
                 Ok(Values::Absent | Values::Many(_)) => {}
                 Ok(Values::Spellings(_)) | Err(Undetermined) => {

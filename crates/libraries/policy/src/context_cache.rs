@@ -9,12 +9,12 @@ use crate::context::{Context, Undetermined, Values};
 const REMEMBERED: usize = 4;
 
 /// The condition values that the statements of one decision have looked up.
-pub(crate) struct Answers<'a> {
+pub(crate) struct ContextCache<'a> {
     context: &'a dyn Context,
     given: [OnceCell<(&'a str, Result<Values<'a>, Undetermined>)>; REMEMBERED],
 }
 
-impl<'a> Answers<'a> {
+impl<'a> ContextCache<'a> {
     pub(crate) fn of(context: &'a dyn Context) -> Self {
         Self {
             context,
@@ -47,7 +47,7 @@ impl<'a> Answers<'a> {
 mod tests {
     use std::cell::RefCell;
 
-    use super::{Answers, REMEMBERED};
+    use super::{ContextCache, REMEMBERED};
     use crate::context::{Context, Undetermined, Values};
 
     /// A context that records the keys that are looked up. Each key's value is its own name, except
@@ -68,11 +68,12 @@ mod tests {
     #[test]
     fn each_key_has_its_own_answer_and_the_first_are_asked_for_once() {
         let context = Asked::default();
-        let answers = Answers::of(&context);
+        let context_cache = ContextCache::of(&context);
         let keys = ["a", "broken", "c", "d", "e", "f"];
         for _ in 0..2 {
             for key in keys {
-                let found = answers.test(key, |values| Ok(*values == Values::One(key.into())));
+                let found =
+                    context_cache.test(key, |values| Ok(*values == Values::One(key.into())));
                 let wanted = if key == "broken" {
                     Err(Undetermined)
                 } else {
