@@ -22,7 +22,7 @@ pub(crate) fn from_toml<'t, T: Deserialize<'t>>(
         at_span(fault, text, error.span())
     })?;
     T::deserialize(document).map_err(|error| {
-        let fault = FileFault::misshapen(path, error.message());
+        let fault = FileFault::unexpected_structure(path, error.message());
         // What is missing from the whole file is missing from no line.
         let span = error.span().filter(|span| *span != (0..text.len()));
         at_span(fault, text, span)
@@ -40,7 +40,10 @@ pub(crate) fn from_yaml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<
         let error = error.original_error();
         let fault = match yaml_reason(error) {
             Some(reason) => FileFault::syntax(path, line_of(text, line), reason),
-            None => FileFault::misshapen(path, &DefaultMessageFormatter.format_message(error)),
+            None => FileFault::unexpected_structure(
+                path,
+                &DefaultMessageFormatter.format_message(error),
+            ),
         };
         match line {
             Some(line) => fault.at_line(line),

@@ -25,7 +25,7 @@ pub fn from_json<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, File
     serde_json::from_str(text).map_err(|error| {
         let message = error.to_string();
         let fault = match message.rsplit_once(" at line ") {
-            Some((message, _)) if error.is_data() => FileFault::misshapen(path, message),
+            Some((message, _)) if error.is_data() => FileFault::unexpected_structure(path, message),
             _ => FileFault::syntax(
                 path,
                 line_of(text, Some(error.line())),

@@ -26,7 +26,7 @@ pub(crate) fn toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result<T, Fi
         FileFault::toml_syntax(path, line, error.message()).at_line(index.saturating_add(1))
     })?;
     T::deserialize(document).map_err(|error| {
-        let fault = FileFault::misshapen(path, error.message());
+        let fault = FileFault::unexpected_structure(path, error.message());
         let whole = 0..text.len();
         let before = error.span().filter(|span| *span != whole);
         let before = before.and_then(|span| text.get(..span.start));

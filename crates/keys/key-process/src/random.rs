@@ -13,7 +13,7 @@ const DRAWN_BYTES: usize = 128;
 
 thread_local! {
     // Thread-local storage lies in the arena, with the thread's stack.
-    static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::nothing()) };
+    static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::empty()) };
 }
 
 /// A buffered source of randomness. A thread that uses it must call [`forget`] before it waits.

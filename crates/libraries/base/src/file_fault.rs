@@ -60,7 +60,7 @@ impl FileFault {
     }
 
     /// Creates an error for a file with an unexpected structure, from serde's `message`.
-    pub fn misshapen(path: &Path, message: &str) -> Self {
+    pub fn unexpected_structure(path: &Path, message: &str) -> Self {
         Self::because(path, without_input(message))
     }
 
@@ -215,7 +215,7 @@ mod tests {
         let check = |fault: FileFault, told: &str| assert_eq!(fault.to_string(), told);
         check(FileFault::new(path, "it is empty"), "a.toml: it is empty");
         check(
-            FileFault::misshapen(path, "missing field `data`").at_line(3),
+            FileFault::unexpected_structure(path, "missing field `data`").at_line(3),
             "a.toml, line 3: missing field `data`",
         );
         let missing = io::Error::from_raw_os_error(2);

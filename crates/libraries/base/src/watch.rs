@@ -16,9 +16,9 @@ const RETRY_PERIOD: u8 = 16;
 #[derive(Debug)]
 pub struct Watch {
     longest: Duration,
-    in_vain: u8,
+    failures: u8,
     /// The number of calls that have skipped polling since the last attempt.
-    passed: u8,
+    skipped: u8,
 }
 
 impl Watch {
@@ -26,28 +26,28 @@ impl Watch {
     pub fn of(longest: Duration) -> Self {
         Self {
             longest,
-            in_vain: 0,
-            passed: 0,
+            failures: 0,
+            skipped: 0,
         }
     }
 
-    /// Polls `look` until it returns a value. Returns `None` if the caller should block instead.
-    pub fn keep<T>(&mut self, mut look: impl FnMut() -> Option<T>) -> Option<T> {
-        if self.in_vain >= FAILURES_MAX {
-            self.passed += 1;
-            if self.passed < RETRY_PERIOD {
+    /// Polls `attempt` until it returns a value. Returns `None` if the caller should block instead.
+    pub fn poll<T>(&mut self, mut attempt: impl FnMut() -> Option<T>) -> Option<T> {
+        if self.failures >= FAILURES_MAX {
+            self.skipped += 1;
+            if self.skipped < RETRY_PERIOD {
                 return None;
             }
-            self.passed = 0;
+            self.skipped = 0;
         }
         let began = SystemClock.monotonic();
         loop {
-            if let Some(found) = look() {
-                self.in_vain = 0;
+            if let Some(found) = attempt() {
+                self.failures = 0;
                 return Some(found);
             }
             if SystemClock.monotonic().since(began) >= self.longest {
-                self.in_vain = self.in_vain.saturating_add(1);
+                self.failures = self.failures.saturating_add(1);
                 return None;
             }
             // The thread that replies may be waiting for this processor.
@@ -63,13 +63,13 @@ mod tests {
     use super::{FAILURES_MAX, RETRY_PERIOD, Watch};
 
     #[test]
-    fn what_is_in_vain_is_seldom_tried() {
+    fn polling_becomes_rare_after_repeated_failures() {
         let mut watch = Watch::of(Duration::from_micros(1));
         let mut tries = |times: u8, found: Option<u8>| {
             let mut looked = 0;
             for _ in 0..times {
                 let mut has_looked = false;
-                watch.keep(|| {
+                watch.poll(|| {
                     has_looked = true;
                     found
                 });

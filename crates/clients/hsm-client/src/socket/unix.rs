@@ -85,7 +85,7 @@ impl Socket {
     #[inline]
     pub(crate) fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut receive = |flags| recv(&self.fd, &mut *buffer, flags).map(|(_, length)| length);
-        let early = self.watch.keep(|| match receive(RecvFlags::DONTWAIT) {
+        let early = self.watch.poll(|| match receive(RecvFlags::DONTWAIT) {
             Err(Errno::INTR | Errno::AGAIN) => None,
             received => Some(received),
         });

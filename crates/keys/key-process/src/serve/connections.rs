@@ -178,7 +178,7 @@ impl<G: Send + Sync> Connections<G> {
             self.sweep(host);
             (lane.before_waiting)();
             let timeout = (self.count.load(Ordering::Relaxed) > 0).then_some(&SWEEP_INTERVAL);
-            let next = lane.watch.keep(|| self.next(Some(&AT_ONCE)).transpose());
+            let next = lane.watch.poll(|| self.next(Some(&AT_ONCE)).transpose());
             match next.or_else(|| self.next(timeout).transpose()) {
                 Some(Ok(LISTENER)) => self.accept(host),
                 Some(Ok(descriptor)) => self.serve(host, descriptor, &mut lane),
@@ -283,7 +283,7 @@ impl<G: Send + Sync> Connections<G> {
                 break;
             }
             (lane.before_waiting)();
-            length = lane.watch.keep(|| held.line.receive(&mut lane.message));
+            length = lane.watch.poll(|| held.line.receive(&mut lane.message));
         }
         Ok(())
     }

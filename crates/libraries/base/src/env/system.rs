@@ -85,7 +85,7 @@ const DRAWN_BYTES: usize = 512;
 thread_local! {
     // A fork copies this buffer, but a forked child only executes another program, so no two
     // processes use the same bytes.
-    static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::nothing()) };
+    static DRAWN: RefCell<RandomBuffer<DRAWN_BYTES>> = const { RefCell::new(RandomBuffer::empty()) };
 }
 
 /// A buffer of up to `N` unused random bytes from the kernel.
@@ -96,7 +96,7 @@ pub struct RandomBuffer<const N: usize> {
 
 impl<const N: usize> RandomBuffer<N> {
     /// Creates an empty buffer, which is filled at its first use.
-    pub const fn nothing() -> Self {
+    pub const fn empty() -> Self {
         Self {
             bytes: [0; N],
             left: 0,

@@ -22,7 +22,7 @@ fn what_is_drawn_for_ids_is_given_out_once() {
 
 #[test]
 fn what_was_given_out_is_kept_nowhere() {
-    let mut drawn = RandomBuffer::<DRAWN_BYTES>::nothing();
+    let mut drawn = RandomBuffer::<DRAWN_BYTES>::empty();
     for length in [16, 7, DRAWN_BYTES - 16, DRAWN_BYTES, DRAWN_BYTES + 1, 1] {
         let mut given = vec![0; length];
         drawn.fill(&mut given);
