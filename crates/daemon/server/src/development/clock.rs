@@ -37,7 +37,7 @@ enum Move {
 }
 
 /// `GET clock`: returns domain time.
-pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
+pub(crate) fn show<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move { Ok(shown(request.core)) })
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn move_ahead<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
         let wanted = request.input()?;
         let _moving = request.development.moving_clock.lock().await;
         let to = destination(&wanted, request.core.domain_time()).map_err(invalid)?;
-        travel(request.core, to).await?;
+        advance_to(request.core, to).await?;
         if let Some(server) = request.server {
             server.backups.wait_for_due_backup().await;
             server.apply_retention().await;
@@ -85,7 +85,7 @@ pub(super) fn later_time(text: &str, now: UnixMillis) -> Result<UnixMillis, Stri
 }
 
 /// Advances domain time to `to`, and runs the events that become due.
-async fn travel(core: &Arc<Core>, to: UnixMillis) -> Result<(), Failure> {
+async fn advance_to(core: &Arc<Core>, to: UnixMillis) -> Result<(), Failure> {
     let (mut at, mut attempts) = (None, 0);
     while let Some(due) = timers::next_due(core)?.filter(|due| *due <= to) {
         attempts = if at == Some(due) { attempts + 1 } else { 1 };

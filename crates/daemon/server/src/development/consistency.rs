@@ -50,7 +50,7 @@ struct Unseen {
 pub(super) struct Consistency {
     grants: Duration,
     aliases: Duration,
-    news: Mutex<HashMap<New, Unseen>>,
+    delayed: Mutex<HashMap<New, Unseen>>,
 }
 
 impl Consistency {
@@ -59,7 +59,7 @@ impl Consistency {
         Ok(Self {
             grants: of(&written.grants)?,
             aliases: of(&written.aliases)?,
-            news: Mutex::default(),
+            delayed: Mutex::default(),
         })
     }
 
@@ -68,13 +68,13 @@ impl Consistency {
             New::Grant(_) => self.grants,
             New::Alias(_) => self.aliases,
         };
-        let mut news = locked(&self.news);
-        if news.len() >= DELAYED_MAX {
-            news.retain(|_, unseen| unseen.until > now);
+        let mut delayed = locked(&self.delayed);
+        if delayed.len() >= DELAYED_MAX {
+            delayed.retain(|_, unseen| unseen.until > now);
         }
-        if !late.is_zero() && news.len() < DELAYED_MAX {
+        if !late.is_zero() && delayed.len() < DELAYED_MAX {
             let until = now.plus(late);
-            news.insert(new, Unseen { until, before });
+            delayed.insert(new, Unseen { until, before });
         }
     }
 }
@@ -92,15 +92,15 @@ impl Consistency {
 
     /// Returns whether a grant is still too new to authorize calls.
     pub(super) fn is_unseen_grant(&self, now: UnixMillis, id: &GrantId) -> bool {
-        let news = locked(&self.news);
-        let unseen = news.get(&New::Grant(*id));
+        let delayed = locked(&self.delayed);
+        let unseen = delayed.get(&New::Grant(*id));
         unseen.is_some_and(|unseen| unseen.until > now)
     }
 
     /// Returns the target of an alias as callers currently see it.
     pub(super) fn alias_as_seen(&self, now: UnixMillis, name: &AliasName) -> SeenAlias {
-        let news = locked(&self.news);
-        let unseen = news.get(&New::Alias(name.clone()));
+        let delayed = locked(&self.delayed);
+        let unseen = delayed.get(&New::Alias(name.clone()));
         match unseen.filter(|unseen| unseen.until > now) {
             None => SeenAlias::Itself,
             Some(Unseen { before, .. }) => match before {

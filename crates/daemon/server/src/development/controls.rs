@@ -43,7 +43,7 @@ static CONTROLS: &[Control] = &[
         method: Method::GET,
         name: "clock",
         event: None,
-        answer: clock::tell,
+        answer: clock::show,
     },
     Control {
         method: Method::POST,
@@ -55,7 +55,7 @@ static CONTROLS: &[Control] = &[
         method: Method::GET,
         name: "faults",
         event: None,
-        answer: faults::tell,
+        answer: faults::show,
     },
     Control {
         method: Method::PUT,

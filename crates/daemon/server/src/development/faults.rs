@@ -80,7 +80,7 @@ impl Faults {
     /// fails it.
     pub(crate) async fn inject_faults(&self, call: &FaultSubject<'_>) -> Result<(), Failure> {
         for (rule, number) in self.rules.iter().zip(0_u32..) {
-            if !rule.is_about(call)? {
+            if !rule.matches_call(call)? {
                 continue;
             }
             let met = rule.count_match();
@@ -91,8 +91,8 @@ impl Faults {
                 &number.to_le_bytes(),
                 &met.to_le_bytes(),
             ]);
-            if rule.strikes(met, chance(&drawn, 0)) {
-                rule.happen(call, chance(&drawn, 4)).await?;
+            if rule.triggers(met, chance(&drawn, 0)) {
+                rule.apply(call, chance(&drawn, 4)).await?;
             }
         }
         Ok(())
@@ -100,7 +100,7 @@ impl Faults {
 
     /// Returns the configuration with its seed, and the numbers of calls that each rule has matched
     /// and affected.
-    fn tell(&self) -> Value {
+    fn to_json(&self) -> Value {
         let mut told = json!(self.written);
         if let Some(seed) = told.get_mut("seed") {
             *seed = self.seed.into();
@@ -126,10 +126,10 @@ fn chance(drawn: &[u8], place: usize) -> f64 {
 }
 
 /// `GET faults`: returns the configuration and its counters.
-pub(crate) fn tell<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
+pub(crate) fn show<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let faults = request.development.faults();
-        let told = faults.map_or_else(|| json!({ "fault": [] }), |faults| faults.tell());
+        let told = faults.map_or_else(|| json!({ "fault": [] }), |faults| faults.to_json());
         Ok(told.to_string().into_bytes())
     })
 }
@@ -140,7 +140,7 @@ pub(crate) fn replace<'r>(request: &'r ControlRequest<'r>) -> Running<'r> {
     Box::pin(async move {
         let written: Written = request.input()?;
         let faults = Faults::new(&request.core.env, &written).map_err(invalid)?;
-        let told = faults.tell().to_string().into_bytes();
+        let told = faults.to_json().to_string().into_bytes();
         request.development.faults.store(Some(Arc::new(faults)));
         Ok(told)
     })

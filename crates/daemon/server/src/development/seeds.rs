@@ -213,11 +213,11 @@ impl SeededUser {
     async fn make(&self, root: &Root<'_>) -> Result<(), Failure> {
         let name = ("UserName", self.name.as_str());
         let made = root.iam("CreateUser", &[name], None).await;
-        unless(QueryException::EntityAlreadyExists, made)?;
+        succeeded_or_raised(QueryException::EntityAlreadyExists, made)?;
         for (policy, document) in &self.policies {
             let named = [name, ("PolicyName", policy.as_str())];
             let known = root.iam("GetUserPolicy", &named, None).await;
-            if unless(QueryException::NoSuchEntity, known)? {
+            if succeeded_or_raised(QueryException::NoSuchEntity, known)? {
                 continue;
             }
             let [user, policy] = named;
@@ -321,7 +321,10 @@ impl SeededSecret {
 }
 
 /// Returns whether a call succeeded. The exception `expected` yields `false` instead of an error.
-fn unless(expected: QueryException, answer: Result<(), Failure>) -> Result<bool, Failure> {
+fn succeeded_or_raised(
+    expected: QueryException,
+    answer: Result<(), Failure>,
+) -> Result<bool, Failure> {
     match answer {
         Ok(()) => Ok(true),
         Err(Failure::Refused(refusal)) if refusal.exception == Exception::Query(expected) => {

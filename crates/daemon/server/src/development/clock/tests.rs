@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::super::{ControlRequest, Development};
-use super::{move_ahead, tell};
+use super::{move_ahead, show};
 use crate::workbench::Bench;
 
 /// Moves the clock of `bench`. Returns the new time, or the exception and its message.
@@ -17,7 +17,7 @@ async fn moved(bench: &Bench, input: &Value) -> Result<String, (&'static str, St
         let refusal = failure.refusal();
         (refusal.exception.name(), refusal.message.unwrap())
     })?;
-    assert_eq!(tell(&request).await.unwrap(), answer);
+    assert_eq!(show(&request).await.unwrap(), answer);
     let told: Value = serde_json::from_slice(&answer).unwrap();
     Ok(told["time"].as_str().unwrap().to_owned())
 }

@@ -133,7 +133,7 @@ impl Rule {
     }
 
     /// Returns whether the rule matches `call`, whose keys are already resolved.
-    pub(super) fn is_about(&self, call: &FaultSubject<'_>) -> Result<bool, Failure> {
+    pub(super) fn matches_call(&self, call: &FaultSubject<'_>) -> Result<bool, Failure> {
         let is_caller = |arn: &String| call.callers.contains(&arn.as_str());
         if *call.op.service != kms::SERVICE
             || !(self.operations.is_empty() || self.operations.contains(&call.op.name))
@@ -160,20 +160,21 @@ impl Rule {
 
     /// Returns whether the rule affects the call that follows `met` earlier matches, and counts it
     /// if so. `drawn` is a random number in `[0, 1)`.
-    pub(super) fn strikes(&self, met: u64, drawn: f64) -> bool {
-        let strikes = match self.when {
+    pub(super) fn triggers(&self, met: u64, drawn: f64) -> bool {
+        let is_triggered = match self.when {
             When::Always => true,
             When::First(calls) => met < calls,
             When::Every(calls) => (met + 1).is_multiple_of(calls),
             When::Chance(chance) => drawn < chance,
         };
-        self.struck.fetch_add(u64::from(strikes), Ordering::Relaxed);
-        strikes
+        self.struck
+            .fetch_add(u64::from(is_triggered), Ordering::Relaxed);
+        is_triggered
     }
 
     /// Applies the rule to `call`, and returns the rule's error if it has one. `drawn`, in
     /// `[0, 1)`, selects the latency within its range.
-    pub(super) async fn happen(&self, call: &FaultSubject<'_>, drawn: f64) -> Result<(), Failure> {
+    pub(super) async fn apply(&self, call: &FaultSubject<'_>, drawn: f64) -> Result<(), Failure> {
         let (least, most) = self.latency;
         let latency = least + most.saturating_sub(least).mul_f64(drawn);
         if !latency.is_zero() {
