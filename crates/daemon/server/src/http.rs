@@ -49,9 +49,11 @@ use crate::http::bodies::Bodies;
 use crate::http::console::{Console, Route};
 use crate::http::cors::AllowedOrigins;
 use crate::http::faults::{Fault, refusal, response};
-use crate::http::places::{PKI_CONNECTIONS_MAX, Places, SERVICE_CONNECTIONS_MAX, with_descriptors};
+use crate::http::places::{
+    ConnectionSlots, PKI_CONNECTIONS_MAX, SERVICE_CONNECTIONS_MAX, with_descriptors,
+};
 use crate::http::service_sockets::ServiceSocket;
-use crate::http::tls::spoken;
+use crate::http::tls::negotiated;
 use crate::listening::ACCEPT_PAUSE;
 use crate::protocol::sign_in::SignIn;
 use crate::protocol::{self, Channel, Peer, Request};
@@ -194,9 +196,9 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     let reserved = of_services.saturating_add(of_xks_proxy + of_pki + of_disks + SPARE_DESCRIPTORS);
     let all = with_descriptors(connections_max.saturating_add(reserved));
     let metrics = server.metrics();
-    let places = Places::new(connections_max, &all, &metrics);
+    let places = ConnectionSlots::new(connections_max, &all, &metrics);
     let [crl_places, acme_places] =
-        [PKI_CONNECTIONS_MAX; 2].map(|count| Places::new(count, &all, &metrics));
+        [PKI_CONNECTIONS_MAX; 2].map(|count| ConnectionSlots::new(count, &all, &metrics));
     let bodies = Arc::new(Bodies::for_api());
     let only = |api| {
         Arc::new(Shared {
@@ -241,17 +243,17 @@ async fn accept_until(server: Arc<Server>, listeners: Listeners, mut stop: BoxFu
     // Every connection holds a receiver, so the channel closes when all have ended.
     let (stopping, _) = watch::channel(());
     if let Some(listener) = xks_proxy {
-        let places = Places::new(xks::CONNECTIONS_MAX, &all, &metrics);
+        let places = ConnectionSlots::new(xks::CONNECTIONS_MAX, &all, &metrics);
         let server = Arc::clone(&shared.server);
         strongroom_workers::spawn(xks::serve(server, listener, places, stopping.subscribe()));
     }
     if let Some(listener) = disks {
-        let places = Places::new(disks::CONNECTIONS_MAX, &all, &metrics);
+        let places = ConnectionSlots::new(disks::CONNECTIONS_MAX, &all, &metrics);
         let server = Arc::clone(&shared.server);
         strongroom_workers::spawn(disks::serve(server, listener, places, stopping.subscribe()));
     }
     for socket in services {
-        let places = Places::new(SERVICE_CONNECTIONS_MAX, &all, &metrics);
+        let places = ConnectionSlots::new(SERVICE_CONNECTIONS_MAX, &all, &metrics);
         let shared = Arc::clone(&shared);
         strongroom_workers::spawn(serve_socket(shared, socket, places, stopping.subscribe()));
     }
@@ -309,7 +311,7 @@ async fn accept_for_worker(
 async fn serve_socket(
     shared: Arc<Shared>,
     socket: ServiceSocket,
-    places: Places,
+    places: ConnectionSlots,
     mut stopped: watch::Receiver<()>,
 ) {
     loop {
@@ -387,9 +389,15 @@ fn accept(
                 };
                 if let Ok(Some(stream)) = tokio::time::timeout(HANDSHAKE_TIME_MAX, handshake).await
                 {
-                    let spoken = Arc::new(spoken(&stream));
-                    serve_connection(shared, stream, peer(Channel::Tls(spoken)), slot, stopped)
-                        .await;
+                    let negotiated = Arc::new(negotiated(&stream));
+                    serve_connection(
+                        shared,
+                        stream,
+                        peer(Channel::Tls(negotiated)),
+                        slot,
+                        stopped,
+                    )
+                    .await;
                 }
             }
         }
@@ -460,7 +468,7 @@ async fn serve_connection<S>(
                 return Ok(response.map(|text| Either::Left(Full::from(text))));
             }
             if let Some(gateway) = &shared.gateway
-                && gateway::is_meant(&request, &peer)
+                && gateway::is_for_s3(&request, &peer)
             {
                 let passed = gateway::pass(
                     gateway,
@@ -500,10 +508,10 @@ async fn serve_connection<S>(
             // final timeout below allows.
             tokio::select! {
                 _ = connection.as_mut() => return,
-                () = requests.cease() => {}
+                () = requests.wait_until_idle() => {}
             }
         }
-        () = requests.cease() => {}
+        () = requests.wait_until_idle() => {}
         _ = stopped.changed() => {}
     }
     connection.as_mut().graceful_shutdown();
@@ -522,7 +530,7 @@ struct Requests {
 impl Requests {
     /// Completes when no request has run for [`IDLE_TIME_MAX`]. It polls, so that requests need not
     /// set timers.
-    async fn cease(&self) {
+    async fn wait_until_idle(&self) {
         let mut seen = None;
         loop {
             let ended = self.ended.load(Ordering::Relaxed);

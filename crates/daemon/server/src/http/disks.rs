@@ -23,7 +23,7 @@ use strongroom_workers::connections::Slot;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-use super::places::Places;
+use super::places::ConnectionSlots;
 use crate::listening::ACCEPT_PAUSE;
 use crate::server::Server;
 
@@ -44,7 +44,7 @@ struct Client {
 }
 
 impl Client {
-    fn admit(server: &Arc<Server>, places: &Places, address: IpAddr) -> Option<Self> {
+    fn admit(server: &Arc<Server>, places: &ConnectionSlots, address: IpAddr) -> Option<Self> {
         if places.connections.count(address) >= ADDRESS_CONNECTIONS_MAX {
             server.metrics().note_refused_connection();
             return None;
@@ -61,7 +61,7 @@ impl Client {
 pub(super) async fn serve(
     server: Arc<Server>,
     listener: TcpListener,
-    places: Places,
+    places: ConnectionSlots,
     mut stopped: watch::Receiver<()>,
 ) {
     loop {

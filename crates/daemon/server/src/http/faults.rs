@@ -50,7 +50,7 @@ impl Fault {
         }
     }
 
-    fn told(self) -> (u16, &'static str, String) {
+    fn response_parts(self) -> (u16, &'static str, String) {
         match self {
             Self::TooLarge => (
                 413,
@@ -84,7 +84,7 @@ impl Fault {
 
 /// Counts a request with this fault, and returns the error response.
 pub(super) fn refusal(server: &Server, fault: Fault) -> Response<Full<Bytes>> {
-    let (status, code, message) = fault.told();
+    let (status, code, message) = fault.response_parts();
     let request_id = uuid(&*server.env.random);
     server.metrics().note_rejection(fault.rejection());
     if let Fault::Bug = fault {

@@ -72,7 +72,7 @@ pub trait Gateway: Send + Sync {
 
 /// Returns whether a request is for S3. It is if it is signed for S3, or if it is unsigned and is
 /// not recognizable as a request for another service.
-pub(super) fn is_meant<B>(request: &Request<B>, peer: &Peer) -> bool {
+pub(super) fn is_for_s3<B>(request: &Request<B>, peer: &Peer) -> bool {
     if let Channel::Service(_) = peer.channel {
         return false;
     }

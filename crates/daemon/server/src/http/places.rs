@@ -26,19 +26,19 @@ pub(crate) const OWN_DESCRIPTORS: usize = 256;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The connection slots of one listener.
-pub(super) struct Places {
+pub(super) struct ConnectionSlots {
     pub(super) connections: Connections,
     metrics: Arc<Metrics>,
-    told: Mutex<Option<Instant>>,
+    last_logged: Mutex<Option<Instant>>,
 }
 
-impl Places {
+impl ConnectionSlots {
     /// Creates `count` slots. Each connection also needs a permit from `all`.
     pub(super) fn new(count: usize, all: &Arc<Semaphore>, metrics: &Arc<Metrics>) -> Self {
         Self {
             connections: Connections::within(count, Arc::clone(all)),
             metrics: Arc::clone(metrics),
-            told: Mutex::default(),
+            last_logged: Mutex::default(),
         }
     }
 
@@ -48,16 +48,21 @@ impl Places {
         let slot = self.connections.admit(address);
         if slot.as_ref().is_none_or(Slot::has_evicted) {
             self.metrics.note_refused_connection();
-            self.tell();
+            self.log_refusal();
         }
         slot
     }
 
-    fn tell(&self) {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+    fn log_refusal(&self) {
+        let mut last_logged = self
+            .last_logged
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        if told.is_none_or(|told| now.saturating_duration_since(told) >= LOG_INTERVAL) {
-            *told = Some(now);
+        if last_logged
+            .is_none_or(|last_logged| now.saturating_duration_since(last_logged) >= LOG_INTERVAL)
+        {
+            *last_logged = Some(now);
             tracing::warn!(
                 "closing connections of the busiest addresses: the connection limit is reached"
             );

@@ -31,7 +31,7 @@ pub struct Certificate {
     key: PathBuf,
     /// How errors refer to the key file if it cannot be opened.
     key_setting: &'static str,
-    shown: Arc<Shown>,
+    shown: Arc<CurrentCertificate>,
     /// The review of the current chain.
     review: ArcSwap<Review>,
     /// The chain in the file, if the last reload refused it. A restart would present it.
@@ -39,15 +39,15 @@ pub struct Certificate {
 }
 
 /// The chain and key that are presented to new connections.
-struct Shown(ArcSwap<CertifiedKey>);
+struct CurrentCertificate(ArcSwap<CertifiedKey>);
 
-impl fmt::Debug for Shown {
+impl fmt::Debug for CurrentCertificate {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("Shown")
+        out.write_str("CurrentCertificate")
     }
 }
 
-impl ResolvesServerCert for Shown {
+impl ResolvesServerCert for CurrentCertificate {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(self.0.load_full())
     }
@@ -75,7 +75,7 @@ impl Certificate {
             chain: chain.to_owned(),
             key: key.to_owned(),
             key_setting,
-            shown: Arc::new(Shown(shown)),
+            shown: Arc::new(CurrentCertificate(shown)),
             review: ArcSwap::from_pointee(review),
             refused: ArcSwap::default(),
         })
@@ -184,7 +184,7 @@ fn certified(chain: &Path, key: &Path, key_setting: &'static str) -> io::Result<
 }
 
 /// Returns the TLS parameters that the handshake of `stream` negotiated. The host is left empty.
-pub(crate) fn spoken<S>(stream: &TlsStream<S>) -> Tls {
+pub(crate) fn negotiated<S>(stream: &TlsStream<S>) -> Tls {
     let (_, connection) = stream.get_ref();
     let suite = connection.negotiated_cipher_suite();
     let suite = suite.and_then(|suite| suite.suite().as_str());

@@ -31,8 +31,8 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::accept_for_worker;
-use super::places::Places;
-use super::tls::{Acceptor, spoken};
+use super::places::ConnectionSlots;
+use super::tls::{Acceptor, negotiated};
 use crate::listening::ACCEPT_PAUSE;
 use crate::server::Server;
 use crate::xks_proxy::{Outcome, Proxy, Received, Rejected};
@@ -85,7 +85,7 @@ struct Connection {
 pub(super) async fn serve(
     server: Arc<Server>,
     listener: XksListener,
-    places: Places,
+    places: ConnectionSlots,
     mut stopped: watch::Receiver<()>,
 ) {
     let XksListener { socket, tls, proxy } = listener;
@@ -145,7 +145,7 @@ impl Connection {
             Ok(stream) => stream,
             Err(error) => return self.log_failed_handshake(&error),
         };
-        let (this, tls) = (Arc::clone(self), Arc::new(spoken(&stream)));
+        let (this, tls) = (Arc::clone(self), Arc::new(negotiated(&stream)));
         let service = service_fn(move |request| {
             let (this, tls) = (Arc::clone(&this), Arc::clone(&tls));
             async move { Ok::<_, Infallible>(this.respond(request, tls).await) }

@@ -12,7 +12,7 @@ use hyper_util::rt::TokioIo;
 use strongroom_base::Env;
 use tokio::net::UnixStream;
 
-use super::{Gateway, is_meant, pass};
+use super::{Gateway, is_for_s3, pass};
 use crate::protocol::{Channel, Peer};
 
 fn peer(address: impl Into<IpAddr>, channel: Channel) -> Peer {
@@ -39,7 +39,7 @@ fn requests_to_s3_are_told_apart() {
         let request = request.body(()).unwrap();
         let local = peer(Ipv4Addr::LOCALHOST, Channel::Clear);
         assert_eq!(
-            is_meant(&request, &local),
+            is_for_s3(&request, &local),
             expected,
             "{method} {target} {header:?}"
         );
@@ -47,7 +47,7 @@ fn requests_to_s3_are_told_apart() {
             Ipv4Addr::LOCALHOST,
             Channel::Service("s3.amazonaws.com".into()),
         );
-        assert!(!is_meant(&request, &service));
+        assert!(!is_for_s3(&request, &service));
     };
     check("PUT", "/b", Some(("authorization", &signed("s3"))), true);
     check("POST", "/", Some(("authorization", &signed("kms"))), false);

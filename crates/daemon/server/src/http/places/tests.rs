@@ -3,7 +3,7 @@ use std::sync::Arc;
 use strongroom_core::metrics::Metrics;
 use tokio::sync::Semaphore;
 
-use super::{OWN_DESCRIPTORS, Places, places_within};
+use super::{ConnectionSlots, OWN_DESCRIPTORS, places_within};
 
 #[test]
 fn descriptors_are_kept_for_the_server_itself() {
@@ -23,8 +23,8 @@ fn descriptors_are_kept_for_the_server_itself() {
 fn whoever_finds_no_place_is_refused_and_counted() {
     let address = [192, 0, 2, 1].into();
     let (all, metrics) = (Arc::new(Semaphore::new(3)), Arc::new(Metrics::default()));
-    let few = Places::new(2, &all, &metrics);
-    let others = Places::new(2, &all, &metrics);
+    let few = ConnectionSlots::new(2, &all, &metrics);
+    let others = ConnectionSlots::new(2, &all, &metrics);
     let mut taken = vec![few.take(address).unwrap(), few.take(address).unwrap()];
     assert!(few.take(address).is_none());
     taken.push(others.take(address).unwrap());
