@@ -290,7 +290,7 @@ async fn start(arguments: &Arguments, env: Env, data: &Path) -> Result<(), BoxEr
     let stop = server::told_to_end()?;
     server::run(listen, options, stop, |addresses, service| {
         if let Some(renewals) = renewals {
-            strongroom_workers::spawn(renewal::keep_up(renewals, service.notices(), None));
+            strongroom_workers::spawn(renewal::watch_files(renewals, service.notices(), None));
         }
         let mut variables = variables(
             &endpoint(arguments.tls.scheme(), addresses.public),

@@ -164,7 +164,7 @@ async fn start(arguments: &Arguments, service: &Path, env: Env) -> Result<(), Bo
     let (store, name, location) = store(&arguments.location, &env, &mut renewals)?;
     let (listener, endpoint) = listener(arguments, &mut renewals).await?;
     let notices = Arc::<Notices>::default();
-    strongroom_workers::spawn(renewal::keep_up(
+    strongroom_workers::spawn(renewal::watch_files(
         renewals,
         Arc::clone(&notices),
         Some(hangup),

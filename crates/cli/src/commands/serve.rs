@@ -139,7 +139,7 @@ async fn start(path: &Path, config: Config) -> Result<(), BoxError> {
     server::run(loaded.listen, options, stop, |addresses, service| {
         let (notices, certificate) = (service.notices(), certificate.as_deref());
         notices.change(|noted| noted.clients = Some(for_clients(addresses.public, certificate)));
-        strongroom_workers::spawn(renewal::keep_up(renewals, notices, Some(asked)));
+        strongroom_workers::spawn(renewal::watch_files(renewals, notices, Some(asked)));
         strongroom_workers::spawn(auto_unseal::watch(Arc::clone(service), check_sources));
         notifications::start(service, sender, &subscriptions, heartbeat);
         if copies_objects {

@@ -281,7 +281,7 @@ pub struct Server {
     /// The running key process, which ends when this is dropped. It is `None` after an operator has
     /// sealed the server.
     process: std::sync::Mutex<Option<Box<dyn Send>>>,
-    by_itself: AutoUnsealState,
+    auto_unseal_state: AutoUnsealState,
     unseal_attempts: unseal_records::Attempts,
     hold: SealHold,
     tamper: Tamper,
@@ -425,7 +425,7 @@ impl Server {
             workers: parts.workers,
             key_process,
             process: std::sync::Mutex::default(),
-            by_itself: AutoUnsealState::default(),
+            auto_unseal_state: AutoUnsealState::default(),
             unseal_attempts: unseal_records::Attempts::default(),
             notices: Arc::default(),
             gateway_health: Arc::default(),
@@ -737,7 +737,7 @@ impl Server {
             hsm_hosting::remove_stale_sockets(&hosting.folder);
         }
         *self.process() = Some(process);
-        self.by_itself.started.notify_one();
+        self.auto_unseal_state.started.notify_one();
         Ok(ended)
     }
 

@@ -102,7 +102,7 @@ async fn start(
     let notices = Arc::<Notices>::default();
     if !options.child {
         let renewals = vec![Arc::new(certificate).renewal(EXPIRY_NOTICE)];
-        strongroom_workers::spawn(renewal::keep_up(
+        strongroom_workers::spawn(renewal::watch_files(
             renewals,
             Arc::clone(&notices),
             Some(hangup),

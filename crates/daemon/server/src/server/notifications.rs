@@ -38,7 +38,7 @@ pub fn start(
         }));
     }
     if let Some(heartbeat) = heartbeat {
-        strongroom_workers::spawn(runner::run(Pulse {
+        strongroom_workers::spawn(runner::run(HeartbeatWorker {
             server: Arc::clone(server),
             heartbeat,
         }));
@@ -51,7 +51,7 @@ struct Conditions {
     round: u8,
 }
 
-struct Pulse {
+struct HeartbeatWorker {
     server: Arc<Server>,
     heartbeat: Heartbeat,
 }
@@ -79,7 +79,7 @@ impl Worker for Conditions {
     }
 }
 
-impl Worker for Pulse {
+impl Worker for HeartbeatWorker {
     async fn round(&mut self) -> Next {
         let server = &self.server;
         if server.closed.load(Ordering::Relaxed) {

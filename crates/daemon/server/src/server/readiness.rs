@@ -32,7 +32,7 @@ impl Message for CanServe {
 
 /// Set while this node's certificate has expired and another node can serve its clients.
 #[derive(Default)]
-struct Relieved(AtomicBool);
+struct CertificateFailover(AtomicBool);
 
 impl Server {
     /// Returns the records, if the server may answer calls.
@@ -98,7 +98,7 @@ impl Server {
         };
         let is_relieved = replies.iter().any(|(_, reply)| matches!(reply, Ok(true)));
         if let Some(core) = self.core() {
-            let relieved = core.extensions.get::<Relieved>();
+            let relieved = core.extensions.get::<CertificateFailover>();
             relieved.0.store(is_relieved, Ordering::Relaxed);
         }
     }
@@ -124,9 +124,11 @@ impl Server {
             (Restriction::Anchor, _) => self.mismatch().is_some(),
             (Restriction::KeyProcess, _) => !self.key_process.is_connected(),
             (Restriction::AuditLog, _) => is_stuck(&self.audit_status()),
-            (Restriction::Certificate, Some(core)) => {
-                core.extensions.get::<Relieved>().0.load(Ordering::Relaxed)
-            }
+            (Restriction::Certificate, Some(core)) => core
+                .extensions
+                .get::<CertificateFailover>()
+                .0
+                .load(Ordering::Relaxed),
             (_, core) => core.is_some_and(|core| core.records.is(restriction)),
         }
     }

@@ -49,7 +49,7 @@ struct Fault {
 
 /// The reason for a check of the files.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum CheckReason {
     /// The polling interval has passed.
     Due,
     /// An operator has requested a reload, whether or not the files have changed.
@@ -83,10 +83,10 @@ impl Renewal {
         Self::new(Vec::new(), Box::new(|| Ok(()))).with_expiry(move || expiry.clone())
     }
 
-    fn look(&mut self, look: Look) {
+    fn look(&mut self, look: CheckReason) {
         let marks: Vec<_> = self.files.iter().map(|path| mark(path)).collect();
         let is_known = self.seen.as_ref() == Some(&marks);
-        if is_known && self.fault.is_none() && look == Look::Due {
+        if is_known && self.fault.is_none() && look == CheckReason::Due {
             return;
         }
         // The first check reloads in case the files changed while the server started, and does not
@@ -133,13 +133,17 @@ impl Fault {
 
 /// Checks `renewals` periodically until the server stops. Each signal from `asked` reloads all
 /// files.
-pub async fn keep_up(mut renewals: Vec<Renewal>, notices: Arc<Notices>, mut asked: Option<Signal>) {
+pub async fn watch_files(
+    mut renewals: Vec<Renewal>,
+    notices: Arc<Notices>,
+    mut asked: Option<Signal>,
+) {
     loop {
         let files = loaded_files(&renewals);
         notices.change(|noted| noted.files = files);
         let look = tokio::select! {
-            Some(()) = async { asked.as_mut()?.recv().await } => Look::AskedFor,
-            () = tokio::time::sleep(LOOK_PAUSE) => Look::Due,
+            Some(()) = async { asked.as_mut()?.recv().await } => CheckReason::AskedFor,
+            () = tokio::time::sleep(LOOK_PAUSE) => CheckReason::Due,
         };
         for renewal in &mut renewals {
             renewal.look(look);

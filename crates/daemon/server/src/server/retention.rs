@@ -27,7 +27,7 @@ mod gaps;
 mod listing;
 mod obstacle;
 mod pruner;
-mod stating;
+mod statements;
 mod survey;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

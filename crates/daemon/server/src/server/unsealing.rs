@@ -197,7 +197,9 @@ impl Server {
 
     async fn seal_in_order(&self) {
         let _changing = self.changing.lock().await;
-        self.by_itself.is_held.store(true, Ordering::Relaxed);
+        self.auto_unseal_state
+            .is_held
+            .store(true, Ordering::Relaxed);
         self.notices
             .change(|noted| noted.sealed = Some(HELD.to_owned()));
         self.save_standby_uses().await;
@@ -271,7 +273,9 @@ impl Server {
             self.audit_hold("EndSealHold", Value::texts([("cause", cause.text())]))
                 .await;
         }
-        self.by_itself.is_held.store(false, Ordering::Relaxed);
+        self.auto_unseal_state
+            .is_held
+            .store(false, Ordering::Relaxed);
         self.notices.change(|noted| noted.sealed = None);
         self.open_records().await?;
         Ok(progress)
@@ -348,7 +352,7 @@ impl Server {
     }
 
     pub(super) fn is_held(&self) -> bool {
-        self.by_itself.is_held.load(Ordering::Relaxed) || self.hold.cause().is_some()
+        self.auto_unseal_state.is_held.load(Ordering::Relaxed) || self.hold.cause().is_some()
     }
 }
 
@@ -358,7 +362,7 @@ pub(super) async fn keep_unsealed(server: Arc<Server>, secrets: Arc<dyn Secrets>
     let (mut next, mut stamp) = (None, 0);
     loop {
         tokio::select! {
-            () = server.by_itself.started.notified() => backoff.reset(),
+            () = server.auto_unseal_state.started.notified() => backoff.reset(),
             () = pass(next) => {}
             () = changed(&*secrets, stamp), if next.is_some() => {}
         }

@@ -44,7 +44,7 @@ impl Pair {
     }
 
     /// Runs one check, and asserts all contents read since the start and the reported failure.
-    fn check(&mut self, look: Look, read: &[&str], told: Option<&str>) {
+    fn check(&mut self, look: CheckReason, read: &[&str], told: Option<&str>) {
         self.renewal.look(look);
         assert_eq!(*self.in_force.lock().unwrap(), read);
         assert_eq!(self.renewal.told(), told);
@@ -54,32 +54,32 @@ impl Pair {
 #[test]
 fn files_are_read_when_they_change_and_when_somebody_asks() {
     let mut pair = Pair::new();
-    pair.check(Look::Due, &["a"], None);
-    pair.check(Look::Due, &["a"], None);
-    pair.check(Look::AskedFor, &["a", "a"], None);
+    pair.check(CheckReason::Due, &["a"], None);
+    pair.check(CheckReason::Due, &["a"], None);
+    pair.check(CheckReason::AskedFor, &["a", "a"], None);
     pair.write("one", "b");
     pair.write("other", "b");
-    pair.check(Look::Due, &["a", "a", "b"], None);
-    pair.check(Look::Due, &["a", "a", "b"], None);
+    pair.check(CheckReason::Due, &["a", "a", "b"], None);
+    pair.check(CheckReason::Due, &["a", "a", "b"], None);
 }
 
 #[test]
 fn what_does_not_fit_yet_is_tried_again_and_told_when_it_lasts() {
     let mut pair = Pair::new();
-    pair.check(Look::Due, &["a"], None);
+    pair.check(CheckReason::Due, &["a"], None);
     pair.write("one", "b");
-    pair.check(Look::Due, &["a"], None);
+    pair.check(CheckReason::Due, &["a"], None);
     pair.write("other", "b");
-    pair.check(Look::Due, &["a", "b"], None);
+    pair.check(CheckReason::Due, &["a", "b"], None);
     pair.write("one", "c");
-    pair.check(Look::Due, &["a", "b"], None);
-    pair.check(Look::Due, &["a", "b"], Some("they differ"));
-    pair.check(Look::Due, &["a", "b"], Some("they differ"));
+    pair.check(CheckReason::Due, &["a", "b"], None);
+    pair.check(CheckReason::Due, &["a", "b"], Some("they differ"));
+    pair.check(CheckReason::Due, &["a", "b"], Some("they differ"));
     fs::remove_file(pair.folder.path().join("other")).unwrap();
-    pair.check(Look::Due, &["a", "b"], None);
-    pair.check(Look::Due, &["a", "b"], Some("one is missing"));
+    pair.check(CheckReason::Due, &["a", "b"], None);
+    pair.check(CheckReason::Due, &["a", "b"], Some("one is missing"));
     pair.write("other", "c");
-    pair.check(Look::Due, &["a", "b", "c"], None);
+    pair.check(CheckReason::Due, &["a", "b", "c"], None);
 }
 
 /// Kubernetes updates a secret by swapping the link to the folder of its files.
@@ -99,11 +99,11 @@ fn files_behind_a_link_that_is_exchanged_are_read() {
         Ok(())
     });
     let mut renewal = Renewal::new(vec![path("data/file")], read);
-    renewal.look(Look::Due);
-    renewal.look(Look::Due);
+    renewal.look(CheckReason::Due);
+    renewal.look(CheckReason::Due);
     assert_eq!(*reads.lock().unwrap(), 1);
     std::os::unix::fs::symlink("v2", path("next")).unwrap();
     fs::rename(path("next"), path("data")).unwrap();
-    renewal.look(Look::Due);
+    renewal.look(CheckReason::Due);
     assert_eq!(*reads.lock().unwrap(), 2);
 }

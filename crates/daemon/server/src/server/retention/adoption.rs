@@ -340,7 +340,7 @@ impl Round {
             {
                 // A failure is only logged, because a target that is full or read-only must not
                 // keep its logs from being read.
-                match self.keep_up(archive, log) {
+                match self.sync_former_log(archive, log) {
                     Ok(()) => found
                         .sent
                         .extend(self.situation.may_upload.then_some(log.id)),
@@ -431,7 +431,7 @@ impl Round {
 
     /// Applies the pruning of a former log to the archive, and uploads the part that only this
     /// server has.
-    fn keep_up(&self, archive: &AuditArchive, log: &Log) -> io::Result<()> {
+    fn sync_former_log(&self, archive: &AuditArchive, log: &Log) -> io::Result<()> {
         if self.may_destroy {
             archive.prune(log.id, log.first)?;
         }

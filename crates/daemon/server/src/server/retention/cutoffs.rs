@@ -10,7 +10,8 @@ use strongroom_core::unsealed::Core;
 
 /// How far a correct time may be ahead of a reading of the server's clocks.
 const TOLERANCE: Duration = Duration::from_secs(5 * 60);
-/// A smaller change of the lead (see [`Leads`]) is ignored as the jitter of reading two clocks.
+/// A smaller change of the lead (see [`LeadHistory`]) is ignored as the jitter of reading two
+/// clocks.
 const LEAD_STEP_MIN: Duration = Duration::from_millis(500);
 const LEADS_MAX: usize = 4096;
 
@@ -49,7 +50,7 @@ impl Now {
     }
 
     /// Returns the cutoff for records of this age.
-    pub(super) fn cutoff_for(self, age: Duration, leads: &Leads) -> Cutoff {
+    pub(super) fn cutoff_for(self, age: Duration, leads: &LeadHistory) -> Cutoff {
         self.cutoff(leads.record_time(minus(self.trusted, age.saturating_add(self.delay))))
     }
 
@@ -69,9 +70,9 @@ impl Now {
 /// dates records. Each entry has a lead, and the record date from which it applies. Without this
 /// history, a new record would expire at once after the development clock has advanced.
 #[derive(Default)]
-pub(super) struct Leads(VecDeque<(UnixMillis, Duration)>);
+pub(super) struct LeadHistory(VecDeque<(UnixMillis, Duration)>);
 
-impl Leads {
+impl LeadHistory {
     /// Returns the lead at `now`, if it has grown.
     pub(super) fn growth(&self, now: Now) -> Option<Duration> {
         let known = self.0.back().map_or(Duration::ZERO, |(_, lead)| *lead);

@@ -21,10 +21,10 @@ use strongroom_service_cloudtrail::delivery::backlog::{Backlog, Consumer};
 
 use super::batch::{self, Batch, Due, Faults, Keys};
 use super::copies::{CopyPruner, Expiry};
-use super::cutoffs::{Leads, Now};
+use super::cutoffs::{LeadHistory, Now};
 use super::files::{self, SegmentFile, blocking};
 use super::obstacle::Obstacle;
-use super::stating;
+use super::statements;
 use super::survey::Survey;
 use crate::server::Server;
 
@@ -51,7 +51,7 @@ pub struct Pruned {
 #[derive(Default)]
 pub(super) struct Pruner {
     survey: Survey,
-    leads: Leads,
+    leads: LeadHistory,
     copies: CopyPruner,
     /// The header with which the log began when it was last checked, and whether a statement
     /// explains that start.
@@ -297,7 +297,7 @@ impl Pruner {
                 let mut expired = self.survey.count_expired(&files, cutoff).await?;
                 if expired > 0 && expired == files.len() {
                     // On a full disk, the closed segments are removed even if the open one must stay.
-                    closing = stating::begin_segment(&server.audit).await;
+                    closing = statements::begin_segment(&server.audit).await;
                     files = files::list(server.audit.folder()).await?;
                     // The last segment may have received a record since it was read.
                     expired = self.survey.count_expired(&files, cutoff).await?;
@@ -410,7 +410,7 @@ impl Pruner {
             fault,
         };
         let limits = server.retention.settings().segment_limits();
-        stating::record(&server.env, &server.audit, limits, &statement).await?;
+        statements::record(&server.env, &server.audit, limits, &statement).await?;
         self.stated = Some(batch.kept);
         self.start = None;
         Ok(())
