@@ -1,8 +1,8 @@
 //! Tests of key processes that exit at the wrong moment, and of stores that were altered.
 
+mod auto_unseal;
 mod conditions;
 mod nodes;
-mod without_people;
 
 use std::os::fd::OwnedFd;
 use std::path::Path;
