@@ -92,17 +92,6 @@ fn every_row_needs_the_action_of_its_name() {
             // ListSpaces needs this action, because ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}
-            // A session with a source identity needs an action of its own.
-            (ResourceKind::Role, ["sts:AssumeRole", "sts:TagSession", "sts:SetSourceIdentity"])
-            | (
-                ResourceKind::RoleForToken,
-                [
-                    "sts:AssumeRoleWithWebIdentity",
-                    "sts:TagSession",
-                    "sts:SetSourceIdentity",
-                ],
-            )
-            | (ResourceKind::Entity, ["sts:GetFederationToken", "sts:TagSession"]) => {}
             (_, [action]) => assert_eq!(*action, of_row(op)),
             // IAM User Guide: session tags and a source identity need permissions of their own.
             (
