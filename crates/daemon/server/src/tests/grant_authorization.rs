@@ -85,6 +85,7 @@ fn word<T>(answer: &Result<T, Refusal>) -> &'static str {
         ("no resource-based policies allow access", "unseen"),
         ("no resource-based policy allows", "resource"),
         ("explicit deny in an identity-based policy", "denied"),
+        ("explicit deny in a resource-based policy", "key policy"),
     ] {
         if text.contains(part) {
             return word;
@@ -302,7 +303,7 @@ async fn a_grant_permits_its_operations_under_its_constraints() {
 }
 
 #[tokio::test]
-async fn a_deny_of_the_key_policy_beats_a_grant() {
+async fn a_deny_of_an_identity_policy_beats_a_grant() {
     let scene = Scene::new().await;
     let dave = scene.bench.user_of(HOME, "dave");
     scene.grant(&scene.dave.arn, &json!(["DescribeKey"])).await;
@@ -311,6 +312,23 @@ async fn a_deny_of_the_key_policy_beats_a_grant() {
     let dave = scene.bench.user_of(HOME, "dave");
     let found = scene.outcome(&dave, "DescribeKey", &json!({})).await;
     assert_eq!(found, "denied");
+}
+
+#[tokio::test]
+async fn a_deny_of_the_key_policy_beats_a_grant() {
+    let scene = Scene::new().await;
+    let dave = scene.bench.user_of(HOME, "dave");
+    scene.grant(&scene.dave.arn, &json!(["DescribeKey"])).await;
+    assert_eq!(scene.outcome(&dave, "DescribeKey", &json!({})).await, "yes");
+    let policy = json!({"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Principal": {"AWS": root(HOME)}, "Action": "kms:*", "Resource": "*"},
+        {"Effect": "Deny", "Principal": {"AWS": scene.dave.arn}, "Action": "kms:*", "Resource": "*"},
+    ]});
+    let put = json!({"PolicyName": "default", "Policy": policy.to_string()});
+    let stored = scene.call(&root_of(HOME), "PutKeyPolicy", &put).await;
+    stored.unwrap();
+    let found = scene.outcome(&dave, "DescribeKey", &json!({})).await;
+    assert_eq!(found, "key policy");
 }
 
 #[tokio::test]
