@@ -11,6 +11,7 @@ use strongroom_core::call::Call;
 use strongroom_crypto::rsa_encryption::{OaepHash, oaep_encrypt};
 use strongroom_service_iam::{self as iam, sts};
 use strongroom_service_kms as kms;
+use strongroom_workbench::DAY;
 
 use crate::services::operations;
 use crate::workbench::Bench;
@@ -772,7 +773,7 @@ async fn owners_are_told_of_other_accounts_calls_and_find_them_by_their_last_use
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rotations_expiries_and_deletions_are_told() {
+async fn a_rotation_is_recorded_as_a_service_event() {
     let trail = Trail::new().await;
     let key = trail.make(json!({})).await;
     trail
@@ -805,6 +806,44 @@ async fn rotations_expiries_and_deletions_are_told() {
     assert_eq!(rotated["eventType"], "AwsServiceEvent");
     assert_eq!(rotated["additionalEventData"], Value::Null);
     assert_eq!(rotated.get("requestID"), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn expiries_and_deletions_are_recorded_as_service_events() {
+    let trail = Trail::new().await;
+    let bench = &trail.bench;
+    let key = trail.make(json!({"Origin": "EXTERNAL"})).await;
+    let input = json!({
+        "KeyId": key.id, "WrappingAlgorithm": "RSAES_OAEP_SHA_256", "WrappingKeySpec": "RSA_2048"
+    });
+    let parameters = bench.call("GetParametersForImport", &input).await.unwrap();
+    let public = STANDARD.decode(text(&parameters, "PublicKey")).unwrap();
+    let material: [u8; 32] = [SECRET_BYTES, SECRET_BYTES].concat().try_into().unwrap();
+    let wrapped = oaep_encrypt(&public, OaepHash::Sha256, &material)
+        .ok()
+        .unwrap();
+    // The material expires one day after the bench's start.
+    let input = json!({
+        "KeyId": key.id, "ImportToken": parameters["ImportToken"],
+        "EncryptedKeyMaterial": STANDARD.encode(wrapped), "ValidTo": 1_800_086_400
+    });
+    let imported = bench.call("ImportKeyMaterial", &input).await.unwrap();
+    bench.run(DAY * 2).await;
+    let input = json!({"KeyId": key.id, "PendingWindowInDays": 7});
+    bench.call("ScheduleKeyDeletion", &input).await.unwrap();
+    bench.run(DAY * 7).await;
+    for (operation, details) in [
+        (
+            "DeleteExpiredKeyMaterial",
+            json!({"keyId": key.id, "keyMaterialId": imported["KeyMaterialId"]}),
+        ),
+        ("DeleteKey", json!({"keyId": key.id})),
+    ] {
+        let event = event_of(bench, operation);
+        assert_eq!(event["eventType"], "AwsServiceEvent", "{operation}");
+        assert_eq!(event["serviceEventDetails"], details, "{operation}");
+        assert_eq!(arns(&event), [key.arn.as_str()], "{operation}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
