@@ -108,8 +108,9 @@ impl Server {
         }
     }
 
-    /// Delivers the audit log before a server stops, because a standby that replaces it could not
-    /// deliver that log.
+    /// Delivers the audit log to the trails before a server stops. A standby that replaces it can
+    /// deliver only the part of that log that was copied to the backup target, and only if the
+    /// store is finalized at version 5 (see `retention::adoption`).
     pub(super) async fn deliver_before_stop(&self, core: &Arc<Core>) {
         if self.delivery.is_some() && core.records.is(Restriction::Superseded) {
             tracing::warn!("a superseded server delivers no audit events; keep its data folder");
