@@ -756,6 +756,22 @@ fn groups_outside_the_token_are_undetermined() {
         (json!({"hasgroups": true}), Err(Undetermined)),
         (json!({"hasgroups": false}), Ok(Values::Absent)),
         (json!({"_claim_names": {"other": "a"}}), Ok(Values::Absent)),
+        (
+            json!({"_claim_names": {"groups": "a"}, "Groups": "staff"}),
+            Err(Undetermined),
+        ),
+        (
+            json!({"_claim_names": {"Groups": "a", "groups": "a"}, "Groups": "staff"}),
+            Err(Undetermined),
+        ),
+        (
+            json!({"hasgroups": true, "GROUPS": "staff"}),
+            Err(Undetermined),
+        ),
+        (
+            json!({"_claim_names": {"Groups": "a"}, "Groups": "staff"}),
+            Ok(Values::One("staff".into())),
+        ),
     ] {
         let mut claims = claims_with(&more);
         claims.as_object_mut().unwrap().remove("groups");

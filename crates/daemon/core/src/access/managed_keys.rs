@@ -55,8 +55,7 @@ pub fn register(core: &Arc<Core>) {
         let _lead = core.lead()?;
         match create(&core, managed_keys::service(&alias.name)?, &alias).await {
             Err(failure) if failure.is_not_leader() => return None,
-            Err(failure) if failure.is_journal_refusal() => return Some(JOURNAL_REFUSED),
-            Err(Failure::Internal(Cause::SpaceShare)) => return Some(SHARE_REFUSED),
+            Err(failure) if let Some(reply) = refusal_reply(&failure) => return Some(reply),
             Ok(()) => {}
             Err(Failure::Conflict) => core.nodes()?.settle().await,
             Err(failure) => tracing::warn!(%failure, "an AWS managed key was not created"),
@@ -82,6 +81,15 @@ pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failu
         }
     }
     Ok(())
+}
+
+/// Returns the reply that names the cause of `failure` to the asking node, if there is one.
+fn refusal_reply(failure: &Failure) -> Option<u64> {
+    match failure {
+        Failure::Internal(Cause::Restricted(_)) => Some(JOURNAL_REFUSED),
+        Failure::Internal(Cause::SpaceShare) => Some(SHARE_REFUSED),
+        _ => None,
+    }
 }
 
 fn named_by(call: &Call<'_>, target: &Target<'_>) -> Option<(&'static str, AliasName)> {
@@ -188,3 +196,6 @@ fn blank_record(core: &Core, name: &str, alias: &AliasName) -> KeyRecord {
         key_store: None,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -230,3 +230,6 @@ pub fn quote(text: &str) -> String {
 fn text<'v>(object: Option<&'v Value>, name: &str) -> Option<&'v str> {
     object?.get(name)?.as_text()
 }
+
+#[cfg(test)]
+mod tests;
