@@ -119,7 +119,7 @@ impl KeyedRoot {
     }
 
     /// Returns a copy for another thread.
-    pub(crate) fn another(&self) -> Self {
+    pub(crate) fn duplicate(&self) -> Self {
         Self {
             key: self.key.begun([]),
             root: self.root,
@@ -135,7 +135,7 @@ impl KeyedRoot {
     }
 
     /// Returns the root after `changes`, each of which is a row's identity before and after.
-    pub(crate) fn moved(
+    pub(crate) fn root_after(
         &self,
         changes: impl Iterator<Item = (Option<Identity>, Option<Identity>)>,
     ) -> Root {

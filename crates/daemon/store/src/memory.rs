@@ -153,7 +153,7 @@ impl State {
         &mut self,
         changes: BTreeMap<Vec<u8>, Option<Entry>>,
     ) -> Result<Outcome, StoreError> {
-        let stated = self.advance(&changes)?;
+        let authenticated = self.advance(&changes)?;
         self.sequence += 1;
         for (key, entry) in changes {
             match entry {
@@ -161,7 +161,7 @@ impl State {
                 None => self.entries.remove(&key),
             };
         }
-        if let Some((root, statement)) = stated {
+        if let Some((root, statement)) = authenticated {
             self.settle(root, statement)?;
         }
         Ok(self.committed())
@@ -183,7 +183,7 @@ impl State {
             let identity = |entry| identity_of(key, entry);
             (before.map(identity), after.as_ref().map(identity))
         });
-        let root = rooted.moved(identities);
+        let root = rooted.root_after(identities);
         Ok(Some((root, anchor.advance(last.sequence, &root)?)))
     }
 

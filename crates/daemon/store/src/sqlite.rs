@@ -3,7 +3,7 @@
 //!
 //! A large store that is closed cleanly leaves a *manifest*, an encrypted list of its rows
 //! (`manifest.rs`). The next start relies on that list, while a background scan, the *survey*,
-//! verifies it (`survey.rs`). The store is *fastened* while it is attached to its [`Anchor`].
+//! verifies it (`survey.rs`).
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -134,49 +134,52 @@ struct Shared {
 }
 
 /// The store's connection to its rollback anchor. Once `measure` has been called, the store accepts
-/// changes only while it is fastened.
+/// changes only while the anchor is attached.
 struct AnchorState {
     /// The statement in the file.
     statement: Option<Vec<u8>>,
     rooted: Option<KeyedRoot>,
-    /// Whether `rooted` is the root that `measure` last reported. The store can be fastened only
+    /// Whether `rooted` is the root that `measure` last reported. The anchor can be attached only
     /// while this holds, because the caller has compared that root with the anchor.
-    is_told: bool,
-    fastened: Option<Fastened>,
+    is_root_reported: bool,
+    attached: Option<AttachedAnchor>,
     unread: Option<Unread>,
 }
 
 /// The state of a store whose rows were not read when it was opened.
 enum Unread {
     /// A manifest lists the rows, but has not been decrypted yet.
-    Told(Manifest),
+    Manifest(Manifest),
     /// The manifest is unusable or does not match the rows, so they must be read.
-    Doubted,
-    /// The rows were read. Readers cannot see them until the store is fastened.
+    NeedsScan,
+    /// The rows were read. Readers cannot see them until the anchor is attached.
     Read(KeySet),
 }
 
 /// The anchor, and the sequence of the last statement.
-struct Fastened {
+struct AttachedAnchor {
     anchor: Arc<dyn Anchor>,
     sequence: u64,
 }
 
 impl AnchorState {
     /// Obtains a statement for `root`. Returns `None` if the store was never measured.
-    fn advance(&self, root: impl FnOnce(&KeyedRoot) -> Root) -> Result<Option<Stated>, StoreError> {
+    fn advance(
+        &self,
+        root: impl FnOnce(&KeyedRoot) -> Root,
+    ) -> Result<Option<AuthenticatedRoot>, StoreError> {
         let Some(rooted) = &self.rooted else {
             return Ok(None);
         };
-        let fastened = self.fastened.as_ref().ok_or(StoreError::Unanchored)?;
+        let attached = self.attached.as_ref().ok_or(StoreError::Unanchored)?;
         let root = root(rooted);
-        let statement = fastened.anchor.advance(fastened.sequence, &root)?;
-        Ok(Some(Stated { root, statement }))
+        let statement = attached.anchor.advance(attached.sequence, &root)?;
+        Ok(Some(AuthenticatedRoot { root, statement }))
     }
 }
 
 /// A root and its statement.
-struct Stated {
+struct AuthenticatedRoot {
     root: Root,
     statement: Statement,
 }
@@ -192,7 +195,7 @@ impl Shared {
         self.keys.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn know(&self, keys: KeySet) {
+    fn set_keys(&self, keys: KeySet) {
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
         self.is_listed.store(true, Ordering::Release);
     }
@@ -202,19 +205,19 @@ impl Shared {
         match survey.finish(&self.survey_ends) {
             Finding::Same => self.is_surveyed.store(true, Ordering::Relaxed),
             Finding::Unfinished => {}
-            Finding::Different => self.doubt(),
+            Finding::Different => self.mark_damaged(),
         }
     }
 
-    /// Treats the whole store as damaged until it is measured again, and rejects changes until it
-    /// is fastened again. Otherwise the next change would obtain a statement for the altered rows,
-    /// and make them look genuine.
-    fn doubt(&self) {
+    /// Treats the whole store as damaged until it is measured again, and rejects changes until the
+    /// anchor is attached again. Otherwise the next change would obtain a statement for the altered
+    /// rows, and make them look genuine.
+    fn mark_damaged(&self) {
         let mut anchorage = self.anchorage();
-        anchorage.fastened = None;
-        anchorage.is_told = false;
-        anchorage.unread = Some(Unread::Doubted);
-        self.know(KeySet::default());
+        anchorage.attached = None;
+        anchorage.is_root_reported = false;
+        anchorage.unread = Some(Unread::NeedsScan);
+        self.set_keys(KeySet::default());
         drop(anchorage);
         self.alarm.notify_one();
     }
@@ -242,8 +245,8 @@ impl Sqlite {
             anchorage: Mutex::new(AnchorState {
                 statement: opened.statement,
                 rooted: None,
-                is_told: false,
-                fastened: None,
+                is_root_reported: false,
+                attached: None,
                 unread,
             }),
             queued_bytes: AtomicUsize::new(0),
@@ -285,8 +288,8 @@ impl Sqlite {
             return Ok(());
         }
         let mut anchorage = self.shared.anchorage();
-        if let Some(Unread::Told(_)) = anchorage.unread {
-            self.shared.know(open::read_rows(&self.shared.folder)?);
+        if let Some(Unread::Manifest(_)) = anchorage.unread {
+            self.shared.set_keys(open::read_rows(&self.shared.folder)?);
             self.shared.is_surveyed.store(true, Ordering::Relaxed);
             anchorage.unread = None;
         }
@@ -295,26 +298,26 @@ impl Sqlite {
 
     /// Loads the key set from the manifest, or from the rows of the database if the manifest is
     /// unusable. After an error, the next call reads the rows again.
-    fn take_stock(
+    fn load_keys(
         &self,
         unread: Unread,
         key: &Secret<[u8; 32]>,
         anchorage: &mut AnchorState,
     ) -> Result<(), StoreError> {
-        let told = match unread {
-            Unread::Told(manifest) => manifest.take(key),
-            Unread::Doubted => None,
+        let listed = match unread {
+            Unread::Manifest(manifest) => manifest.take(key),
+            Unread::NeedsScan => None,
             Unread::Read(_) => {
                 anchorage.unread = Some(unread);
                 return Ok(());
             }
         };
-        if let Some((keys, rooted)) = told {
-            self.shared.know(keys);
+        if let Some((keys, rooted)) = listed {
+            self.shared.set_keys(keys);
             anchorage.rooted = Some(rooted);
             return Ok(());
         }
-        anchorage.unread = Some(Unread::Doubted);
+        anchorage.unread = Some(Unread::NeedsScan);
         let keys = open::read_rows(&self.shared.folder)?;
         anchorage.rooted = Some(KeyedRoot::of(key, keys.identities()));
         anchorage.unread = Some(Unread::Read(keys));
@@ -422,7 +425,7 @@ impl Engine for Sqlite {
     fn measure(&self, key: &Secret<[u8; 32]>) -> Result<Measured, StoreError> {
         let mut anchorage = self.shared.anchorage();
         if let Some(unread) = anchorage.unread.take() {
-            self.take_stock(unread, key, &mut anchorage)?;
+            self.load_keys(unread, key, &mut anchorage)?;
         }
         let keys = self.shared.keys();
         let rooted = anchorage
@@ -433,7 +436,7 @@ impl Engine for Sqlite {
             Some(Unread::Read(keys)) => keys.len(),
             _ => keys.len(),
         };
-        anchorage.is_told = true;
+        anchorage.is_root_reported = true;
         Ok(Measured {
             root,
             statement: anchorage.statement.clone(),
@@ -442,7 +445,7 @@ impl Engine for Sqlite {
     }
 
     fn attach_anchor(&self, anchor: Arc<dyn Anchor>, statement: Statement) -> Pending {
-        self.pending(Task::Fasten { anchor, statement }, 0)
+        self.pending(Task::AttachAnchor { anchor, statement }, 0)
     }
 
     fn alarm(&self) -> Arc<Notify> {
@@ -450,7 +453,7 @@ impl Engine for Sqlite {
     }
 
     fn renew_statement(&self) -> Pending {
-        self.pending(Task::Restate, 0)
+        self.pending(Task::RenewStatement, 0)
     }
 }
 

@@ -24,7 +24,7 @@ const IDENTITY: &str = "75f9bbaf5c3839688e9c645eece018a1";
 const ROOT: &str = "db804cacfc5cf50c129f8deddbe954418339ae2a6028dd92464b1bd0e01f3a6d";
 
 #[test]
-fn an_identity_is_of_key_version_and_head() {
+fn an_identity_depends_only_on_the_key_the_version_and_the_start_of_the_value() {
     let all = [
         Identity::of(b"k", 1, &[0; 30]),
         Identity::of(b"l", 1, &[0; 30]),
@@ -56,11 +56,14 @@ fn a_shorter_value_of_a_longer_key_has_another_identity() {
 }
 
 #[test]
-fn a_moved_root_is_that_of_the_rows_then() {
+fn an_updated_root_equals_the_root_of_the_changed_rows() {
     let [a, b, c] = some();
     let before = rooted(&[a, b]);
     let check = |changes: &[(Option<Identity>, Option<Identity>)], after: &[Identity]| {
-        assert_eq!(before.moved(changes.iter().copied()), rooted(after).root);
+        assert_eq!(
+            before.root_after(changes.iter().copied()),
+            rooted(after).root
+        );
     };
     check(&[], &[b, a]);
     check(&[(Some(a), Some(c))], &[c, b]);

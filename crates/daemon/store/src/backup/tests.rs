@@ -80,12 +80,12 @@ fn read(bytes: &[u8]) -> Result<Content, BackupFault> {
 }
 
 #[test]
-fn the_bytes_of_a_backup_are_these() {
+fn a_backup_has_fixed_bytes() {
     assert_eq!(hex::encode(&written(&ROWS)), GOLDEN);
 }
 
 #[test]
-fn what_is_written_is_read() {
+fn a_backup_reads_back_as_it_was_written() {
     let content = read(&hex::decode(GOLDEN).unwrap()).unwrap();
     assert_eq!(content.head, head());
     let rows = ROWS.map(|row| (row.key.to_vec(), row.version, row.value.to_vec()));
@@ -98,7 +98,7 @@ fn what_is_written_is_read() {
 }
 
 #[test]
-fn every_cut_and_every_changed_bit_is_found() {
+fn every_truncation_and_every_changed_bit_is_detected() {
     let whole = written(&ROWS);
     for length in 0..whole.len() {
         let fault = read(&whole[..length]).unwrap_err();
@@ -141,7 +141,7 @@ fn a_changed_bit_never_turns_one_format_into_another() {
 /// Joins the start of one backup to the end of another. A frame that is valid in its own backup
 /// must be rejected in the other.
 #[test]
-fn backups_that_are_mixed_up_are_found() {
+fn a_backup_spliced_from_two_backups_is_rejected() {
     let whole = written(&ROWS);
     let others = [
         Row {
@@ -164,7 +164,7 @@ fn backups_that_are_mixed_up_are_found() {
 }
 
 #[test]
-fn rows_that_are_not_all_of_the_store_are_found() {
+fn a_backup_with_missing_repeated_or_invalid_rows_is_rejected() {
     for rows in [
         &ROWS[..1],
         &[ROWS[0], ROWS[0]],
@@ -181,7 +181,7 @@ fn rows_that_are_not_all_of_the_store_are_found() {
 }
 
 #[test]
-fn another_format_is_refused_in_words() {
+fn an_unreadable_backup_is_refused_with_its_cause() {
     let check = |bytes: &[u8], expected: &str| {
         assert_eq!(read(bytes).unwrap_err().to_string(), expected);
     };

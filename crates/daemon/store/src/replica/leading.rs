@@ -129,7 +129,7 @@ impl Replica {
         // it must not count in the root of the shared store.
         let stale = self.identity(layout::COPY_HEAD)?;
         let rooted = KeyedRoot::at(&self.root_key, self.copy.measure(&self.root_key)?.root);
-        let root = rooted.moved([(stale, None)].into_iter());
+        let root = rooted.root_after([(stale, None)].into_iter());
         self.begin_term(None, 0, root, &first.writes).await
     }
 
@@ -371,7 +371,7 @@ impl Replica {
             rows.push((write.key.clone(), entry));
         }
         let rooted = KeyedRoot::at(&self.root_key, draft.root);
-        Ok((rows, rooted.moved(identities.into_iter())))
+        Ok((rows, rooted.root_after(identities.into_iter())))
     }
 
     /// Sends `transaction` until its outcome is known. Its guard lets it succeed at most once.

@@ -60,7 +60,7 @@ impl Survey {
         Ok(Self {
             table: view()?,
             index: view()?,
-            expected: expected.another(),
+            expected: expected.duplicate(),
         })
     }
 

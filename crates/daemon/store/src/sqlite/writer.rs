@@ -29,7 +29,10 @@ use super::mark::Mark;
 use super::open::{Totals, write_statement, write_totals, write_version};
 use super::reserve::Reserve;
 use super::survey::Survey;
-use super::{AnchorState, Fastened, Shared, SqliteOptions, Stated, Unread, free_bytes, store_path};
+use super::{
+    AnchorState, AttachedAnchor, AuthenticatedRoot, Shared, SqliteOptions, Unread, free_bytes,
+    store_path,
+};
 
 /// The most commits that share one transaction, and so one flush.
 const BATCH_COMMITS_MAX: usize = 256;
@@ -47,11 +50,11 @@ const FIND: &str = "SELECT t.rowid, t.key, t.version, substr(t.value, 1, 25) \
 /// A job for the writer thread.
 pub(super) enum Task {
     Commit(Commit, Room),
-    Fasten {
+    AttachAnchor {
         anchor: Arc<dyn Anchor>,
         statement: Statement,
     },
-    Restate,
+    RenewStatement,
     Overwrite(Overwrites),
     Replay(Replay),
 }
@@ -165,10 +168,10 @@ impl Writer {
                     self.answered = batch.commits.len();
                     self.serve(batch.commits);
                 }
-                Task::Fasten { anchor, statement } => {
+                Task::AttachAnchor { anchor, statement } => {
                     answer(first.reply, self.attach_anchor(anchor, statement));
                 }
-                Task::Restate => answer(first.reply, self.renew_statement()),
+                Task::RenewStatement => answer(first.reply, self.renew_statement()),
                 Task::Overwrite(rows) => answer(first.reply, self.overwrite(rows)),
                 Task::Replay(replay) => answer(first.reply, self.replay(replay)),
             }
@@ -241,7 +244,7 @@ impl Writer {
     ) -> Result<Outcome, StoreError> {
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
-        if !anchorage.is_told {
+        if !anchorage.is_root_reported {
             return Err(StoreError::Unanchored);
         }
         if anchorage.statement.as_ref() != Some(&statement.bytes) {
@@ -249,20 +252,20 @@ impl Writer {
             self.begin()?;
             self.commit_statement(&statement)?;
         }
-        anchorage.fastened = Some(Fastened {
+        anchorage.attached = Some(AttachedAnchor {
             anchor,
             sequence: statement.sequence,
         });
         self.publish(&mut anchorage, statement);
         if let Some(Unread::Read(keys)) = anchorage.unread.take() {
-            shared.know(keys);
+            shared.set_keys(keys);
         }
         drop(anchorage);
         if !shared.is_surveyed.load(Ordering::Relaxed) {
             // The rows were loaded from a manifest. A new statement invalidates that manifest, so
             // that a copy of it cannot be used again. A store that currently rejects changes
             // continues without a new statement, so the error is ignored.
-            let _restated = self.renew_statement();
+            let _renewed = self.renew_statement();
         }
         Ok(self.committed())
     }
@@ -272,10 +275,10 @@ impl Writer {
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
         self.check_writable()?;
-        if let Some(stated) = anchorage.advance(|rooted| rooted.root)? {
+        if let Some(authenticated) = anchorage.advance(|rooted| rooted.root)? {
             self.begin()?;
-            self.commit_statement(&stated.statement)?;
-            self.publish(&mut anchorage, stated.statement);
+            self.commit_statement(&authenticated.statement)?;
+            self.publish(&mut anchorage, authenticated.statement);
         }
         Ok(self.committed())
     }
@@ -317,8 +320,8 @@ impl Writer {
         let applied = transaction.apply_all(batch, &anchorage);
         let (totals, changed) = (transaction.totals, transaction.changed);
         match applied {
-            Ok((outcomes, stated)) => {
-                self.settle(totals, &changed, stated, &mut anchorage)?;
+            Ok((outcomes, authenticated)) => {
+                self.settle(totals, &changed, authenticated, &mut anchorage)?;
                 Ok(outcomes)
             }
             Err(failure) => Err(self.undo(failure, "write a transaction")),
@@ -348,13 +351,13 @@ impl Writer {
         &mut self,
         totals: Totals,
         changed: &BTreeMap<KeyHash, Changed>,
-        stated: Option<Stated>,
+        authenticated: Option<AuthenticatedRoot>,
         anchorage: &mut AnchorState,
     ) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
         let settling = shared.settling.lock();
         self.commit()?;
-        if let Some(Stated { root, statement }) = stated {
+        if let Some(AuthenticatedRoot { root, statement }) = authenticated {
             if let Some(rooted) = &mut anchorage.rooted {
                 rooted.root = root;
             }
@@ -371,14 +374,14 @@ impl Writer {
 
     /// Writes `statement`, which is already durable in the store, to the anchor.
     fn publish(&self, anchorage: &mut AnchorState, statement: Statement) {
-        if let Some(fastened) = &mut anchorage.fastened {
-            if fastened.anchor.publish(&statement).is_err() {
+        if let Some(attached) = &mut anchorage.attached {
+            if attached.anchor.publish(&statement).is_err() {
                 (self.options.fatal)("cannot write the anchor");
             }
-            fastened.sequence = statement.sequence;
+            attached.sequence = statement.sequence;
         }
         anchorage.statement = Some(statement.bytes);
-        anchorage.is_told = false;
+        anchorage.is_root_reported = false;
     }
 
     fn advance_mark(&self) {
@@ -433,7 +436,7 @@ impl Writer {
     fn begin_survey(&self) -> Option<JoinHandle<()>> {
         let shared = Arc::clone(&self.shared);
         let anchorage = shared.anchorage();
-        anchorage.fastened.as_ref()?;
+        anchorage.attached.as_ref()?;
         shared.survey_ends.store(false, Ordering::Relaxed);
         let path = store_path(&shared.folder);
         let survey = Survey::begin(&path, anchorage.rooted.as_ref()?, &shared.survey_ends).ok()?;
@@ -494,7 +497,7 @@ impl Writer {
         if let (Some(statement), Some(rooted)) = (&anchorage.statement, &anchorage.rooted)
             && keys.len() >= self.options.manifest_rows_min
             && is_surveyed
-            && anchorage.fastened.is_some()
+            && anchorage.attached.is_some()
             && self.has_room_for(manifest::length(keys.len()))
         {
             // Without a manifest, the next start is only slower.
@@ -522,7 +525,7 @@ impl<'a> Transaction<'a> {
         &mut self,
         batch: &[Waiting],
         anchorage: &AnchorState,
-    ) -> Result<(Vec<Outcome>, Option<Stated>), Failure> {
+    ) -> Result<(Vec<Outcome>, Option<AuthenticatedRoot>), Failure> {
         let before = self.totals.sequence;
         let outcomes = batch
             .iter()
@@ -531,32 +534,40 @@ impl<'a> Transaction<'a> {
         if self.totals.sequence == before {
             return Ok((outcomes, None));
         }
-        Ok((outcomes, self.state(anchorage)?))
+        Ok((outcomes, self.authenticate_root(anchorage)?))
     }
 
     /// Writes the totals, and the anchor's statement of the changed store.
-    fn state(&mut self, anchorage: &AnchorState) -> Result<Option<Stated>, Failure> {
+    fn authenticate_root(
+        &mut self,
+        anchorage: &AnchorState,
+    ) -> Result<Option<AuthenticatedRoot>, Failure> {
         self.follow_markers()?;
         let rows = self.changed.values();
         let rows = rows.map(|row| (row.before, row.after));
-        let stated = anchorage.advance(|rooted| rooted.moved(rows));
-        let stated = stated.map_err(Failure::Answer)?;
-        let wrote = write_totals(self.connection, &self.totals).and_then(|()| match &stated {
-            Some(stated) => write_statement(self.connection, &stated.statement.bytes),
-            None => Ok(()),
-        });
+        let authenticated = anchorage.advance(|rooted| rooted.root_after(rows));
+        let authenticated = authenticated.map_err(Failure::Answer)?;
+        let wrote =
+            write_totals(self.connection, &self.totals).and_then(|()| match &authenticated {
+                Some(authenticated) => {
+                    write_statement(self.connection, &authenticated.statement.bytes)
+                }
+                None => Ok(()),
+            });
         wrote.map_err(|error| failure::of_transaction(&error))?;
-        if let (Some(log), Some(rooted), Some(stated)) =
-            (self.shared.change_log.get(), &anchorage.rooted, &stated)
-        {
+        if let (Some(log), Some(rooted), Some(authenticated)) = (
+            self.shared.change_log.get(),
+            &anchorage.rooted,
+            &authenticated,
+        ) {
             let transaction = Logged {
                 before: rooted.root.to_bytes(),
-                after: stated.root.to_bytes(),
+                after: authenticated.root.to_bytes(),
                 keys: std::mem::take(&mut self.logged),
             };
             log.add(transaction);
         }
-        Ok(stated)
+        Ok(authenticated)
     }
 
     /// Updates the schema version if this transaction has changed a marker.

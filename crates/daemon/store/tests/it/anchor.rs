@@ -21,7 +21,7 @@ const FIRST: u64 = 10;
 
 /// An anchor that records the calls it receives.
 #[derive(Default)]
-pub(crate) struct Noting(Mutex<Notes>);
+pub(crate) struct RecordingAnchor(Mutex<Notes>);
 
 #[derive(Default)]
 struct Notes {
@@ -37,7 +37,7 @@ fn statement(sequence: u64) -> Statement {
     Statement { sequence, bytes }
 }
 
-impl Anchor for Noting {
+impl Anchor for RecordingAnchor {
     fn advance(&self, base: u64, root: &Root) -> Result<Statement, StoreError> {
         let mut notes = self.0.lock().unwrap();
         if let Some(refusal) = notes.refusal {
@@ -61,28 +61,33 @@ pub(crate) fn root(engine: &dyn Engine) -> Root {
     engine.measure(&Secret::new(KEY)).unwrap().root
 }
 
-fn stated(engine: &dyn Engine) -> Option<String> {
+fn saved_statement(engine: &dyn Engine) -> Option<String> {
     let statement = engine.measure(&Secret::new(KEY)).unwrap().statement?;
     Some(String::from_utf8(statement).unwrap())
 }
 
-pub(crate) fn attach_anchor(engine: &dyn Engine) -> Arc<Noting> {
+pub(crate) fn attach_anchor(engine: &dyn Engine) -> Arc<RecordingAnchor> {
     root(engine);
-    try_to_fasten(engine, statement(FIRST)).unwrap()
+    try_attach_anchor(engine, statement(FIRST)).unwrap()
 }
 
 /// Attaches the store to an anchor with the statement that the store already has. A damaged store cannot save any other
 /// statement.
-pub(crate) fn fasten_as_stated(engine: &dyn Engine) -> Result<Arc<Noting>, StoreError> {
+pub(crate) fn attach_with_saved_statement(
+    engine: &dyn Engine,
+) -> Result<Arc<RecordingAnchor>, StoreError> {
     let measured = engine.measure(&Secret::new(KEY)).unwrap();
     let (sequence, bytes) = (FIRST, measured.statement.unwrap());
-    try_to_fasten(engine, Statement { sequence, bytes })
+    try_attach_anchor(engine, Statement { sequence, bytes })
 }
 
-fn try_to_fasten(engine: &dyn Engine, statement: Statement) -> Result<Arc<Noting>, StoreError> {
-    let anchor = Arc::new(Noting::default());
-    let fastened = engine.attach_anchor(Arc::clone(&anchor) as Arc<dyn Anchor>, statement);
-    fastened.wait().map(|_| anchor)
+fn try_attach_anchor(
+    engine: &dyn Engine,
+    statement: Statement,
+) -> Result<Arc<RecordingAnchor>, StoreError> {
+    let anchor = Arc::new(RecordingAnchor::default());
+    let attached = engine.attach_anchor(Arc::clone(&anchor) as Arc<dyn Anchor>, statement);
+    attached.wait().map(|_| anchor)
 }
 
 /// The root of a store with these rows, put there one by one.
@@ -101,7 +106,7 @@ fn each(check: impl Fn(&dyn Engine)) {
 }
 
 #[test]
-fn the_root_is_that_of_the_rows() {
+fn the_root_depends_only_on_the_current_rows() {
     each(|engine| {
         assert_eq!(root(engine), Root::default());
         let anchor = attach_anchor(engine);
@@ -138,10 +143,10 @@ fn rows_of_a() -> [Write; 1] {
 }
 
 #[test]
-fn every_transaction_follows_the_last() {
+fn each_statement_is_based_on_the_previous_one() {
     each(|engine| {
         let anchor = attach_anchor(engine);
-        assert_eq!(stated(engine), Some("statement 10".to_owned()));
+        assert_eq!(saved_statement(engine), Some("statement 10".to_owned()));
         must(engine, rows_of_a());
         let conflict = commit(engine, rows_of_a());
         assert!(matches!(conflict, Ok(Outcome::Conflict { .. })));
@@ -154,12 +159,12 @@ fn every_transaction_follows_the_last() {
         assert_eq!(notes.published, [10, 11, 12, 13]);
         assert_eq!(notes.asked[1].1, notes.asked[2].1);
         drop(notes);
-        assert_eq!(stated(engine), Some("statement 13".to_owned()));
+        assert_eq!(saved_statement(engine), Some("statement 13".to_owned()));
     });
 }
 
 #[test]
-fn without_a_statement_nothing_happens() {
+fn a_commit_without_a_statement_changes_nothing() {
     each(|engine| {
         must(engine, rows_of_a());
         let before = root(engine);
@@ -189,7 +194,7 @@ fn without_a_statement_nothing_happens() {
 
 /// An engine that was never measured cannot be anchored.
 fn commit_nothing(_: &dyn Engine) -> Result<Outcome, StoreError> {
-    let anchor: Arc<dyn Anchor> = Arc::new(Noting::default());
+    let anchor: Arc<dyn Anchor> = Arc::new(RecordingAnchor::default());
     Memory::new().attach_anchor(anchor, statement(1)).wait()
 }
 
@@ -214,7 +219,7 @@ fn a_statement_that_cannot_be_published_ends_the_process() {
     check(&try_open(folder.path(), options).unwrap());
     // A commit that was not acknowledged may still have happened: the store is one statement ahead of the anchor.
     assert_eq!(
-        stated(&open(folder.path())),
+        saved_statement(&open(folder.path())),
         Some("statement 11".to_owned())
     );
 }
@@ -253,7 +258,7 @@ fn a_store_knows_its_root_and_statement_when_it_opens_again() {
     drop(store);
     let store = open(folder.path());
     assert_eq!(root(&store), before);
-    assert_eq!(stated(&store), Some("statement 12".to_owned()));
+    assert_eq!(saved_statement(&store), Some("statement 12".to_owned()));
 }
 
 /// Returns a value as long as a sealed value. `head` fills it, so the first bytes, which a row's identity covers,
@@ -385,7 +390,7 @@ fn a_row_that_the_index_leaves_out_is_not_absent() {
 /// Only a forged statement can be this long. It must not fill memory. Nor may it be passed to the key process, which
 /// would refuse it for its length and so keep an operator from accepting the store.
 #[test]
-fn a_statement_that_is_too_long_is_none() {
+fn an_oversized_statement_is_treated_as_missing() {
     for (bytes, expected) in [
         (STATEMENT_BYTES_MAX, true),
         (STATEMENT_BYTES_MAX + 1, false),
@@ -395,7 +400,7 @@ fn a_statement_that_is_too_long_is_none() {
         let query = format!("UPDATE meta SET statement = zeroblob({bytes})");
         file(folder.path()).execute(&query, []).unwrap();
         let store = open(folder.path());
-        assert_eq!(stated(&store).is_some(), expected, "{bytes}");
+        assert_eq!(saved_statement(&store).is_some(), expected, "{bytes}");
     }
 }
 

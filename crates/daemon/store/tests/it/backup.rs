@@ -92,7 +92,7 @@ fn a_store_that_was_left_by_a_crash_is_copied_whole() {
 }
 
 #[test]
-fn whoever_writes_does_not_wait_for_a_copy() {
+fn commits_do_not_wait_for_a_snapshot() {
     let folder = scratch();
     let store = open(folder.path());
     must(&store, [put(b"k", Expect::Absent, &value(1))]);
@@ -176,7 +176,7 @@ fn a_folder_is_filled_whole_or_left_as_it_was() {
 }
 
 #[test]
-fn a_folder_is_checked_beside_whoever_uses_it() {
+fn a_folder_can_be_checked_while_it_is_in_use() {
     let parent = scratch();
     let path = parent.path().join("data");
     assert!(matches!(

@@ -321,7 +321,7 @@ fn a_changed_or_cut_log_is_noticed() {
 }
 
 #[test]
-fn a_changed_mark_keeps_no_store_from_opening() {
+fn a_store_opens_despite_a_damaged_mark() {
     let mut files = crashed();
     let folder = scratch();
     drop(open(folder.path()));

@@ -32,7 +32,7 @@ fn a_new_folder_is_private_and_opens_again() {
 }
 
 #[test]
-fn one_folder_has_one_user() {
+fn a_folder_in_use_cannot_be_opened_again() {
     let parent = scratch();
     let path = parent.path().join("data");
     let first = Folder::create(&path, Kind::Dev).unwrap();
@@ -49,7 +49,7 @@ fn one_folder_has_one_user() {
 }
 
 #[test]
-fn the_format_file_decides() {
+fn a_folder_opens_only_with_a_supported_format_and_the_right_kind() {
     for (format, kind, expected) in [
         ("strongroom-data dev 1\n", Kind::Dev, ""),
         (
@@ -93,7 +93,7 @@ fn the_format_file_decides() {
 }
 
 #[test]
-fn folders_of_others_are_left_alone() {
+fn a_folder_with_unrelated_files_is_refused_and_left_unchanged() {
     let folder = scratch();
     fs::write(folder.path().join("thesis.tex"), "x").unwrap();
     let opened = Folder::open_or_create(folder.path(), Kind::Dev);
@@ -106,7 +106,7 @@ fn folders_of_others_are_left_alone() {
 }
 
 #[test]
-fn a_creation_cut_short_is_taken_up_again() {
+fn an_interrupted_creation_of_a_folder_is_resumed() {
     let folder = scratch();
     fs::write(folder.path().join("lock"), "").unwrap();
     fs::write(folder.path().join("format.new"), "stro").unwrap();
@@ -114,7 +114,7 @@ fn a_creation_cut_short_is_taken_up_again() {
 }
 
 #[test]
-fn a_bare_name_lies_in_the_folder_that_the_program_works_in() {
+fn a_bare_file_name_is_in_the_working_directory() {
     for (path, folder) in [
         ("trails", "."),
         ("a/trails", "a"),

@@ -14,7 +14,9 @@ use strongroom_store::{
 };
 use tempfile::TempDir;
 
-use crate::anchor::{KEY, attach_anchor, change_index, fasten_as_stated, file, root, value};
+use crate::anchor::{
+    KEY, attach_anchor, attach_with_saved_statement, change_index, file, root, value,
+};
 use crate::scratch::{commit, must, put, scratch, try_open};
 
 /// The deadline for an alarm that the test expects.
@@ -59,7 +61,7 @@ fn wait_for_survey(store: &dyn Engine) {
 }
 
 #[test]
-fn the_rows_are_known_before_they_are_read() {
+fn a_store_opens_from_its_manifest_before_its_rows_are_scanned() {
     let (folder, before) = closed();
     let store = open(folder.path());
     let measured = store.measure(&Secret::new(KEY)).unwrap();
@@ -88,7 +90,7 @@ fn the_rows_are_known_before_they_are_read() {
 /// A caller that never calls `measure` supplies no key for the manifest. The engine must still
 /// work.
 #[test]
-fn who_measures_nothing_reads_the_rows() {
+fn a_store_that_is_never_measured_scans_its_rows() {
     let (folder, _) = closed();
     let store = open(folder.path());
     assert_eq!(store.get(b"p 3"), Ok(None));
@@ -106,7 +108,7 @@ fn who_measures_nothing_reads_the_rows() {
 
 /// A damaged manifest only costs the time to read the rows.
 #[test]
-fn a_manifest_that_is_not_genuine_is_not_believed() {
+fn a_manifest_that_is_not_authentic_is_ignored() {
     let (folder, before) = closed();
     let (path, genuine) = (
         manifest(folder.path()),
@@ -122,7 +124,7 @@ fn a_manifest_that_is_not_genuine_is_not_believed() {
         fs::write(&path, &other).unwrap();
         let store = open(folder.path());
         assert_eq!(root(&store), before);
-        fasten_as_stated(&store).unwrap();
+        attach_with_saved_statement(&store).unwrap();
         assert_eq!(store.health(), Health::SOUND);
         drop(store);
     }
@@ -133,11 +135,11 @@ fn a_manifest_that_is_not_genuine_is_not_believed() {
 
 /// A copy of a used manifest must not let a later start skip reading the rows.
 #[test]
-fn a_manifest_serves_one_start() {
+fn a_manifest_is_valid_for_only_one_start() {
     let (folder, _) = closed();
     let copied = fs::read(manifest(folder.path())).unwrap();
     let store = open(folder.path());
-    fasten_as_stated(&store).unwrap();
+    attach_with_saved_statement(&store).unwrap();
     drop(store);
     fs::write(manifest(folder.path()), copied).unwrap();
     let store = open(folder.path());
@@ -148,7 +150,7 @@ fn a_manifest_serves_one_start() {
 
 /// An older manifest describes rows that have changed since.
 #[test]
-fn a_manifest_of_another_time_is_not_believed() {
+fn an_outdated_manifest_is_ignored() {
     let (folder, _) = closed();
     let old = fs::read(manifest(folder.path())).unwrap();
     let store = open(folder.path());
@@ -166,7 +168,7 @@ fn check_alarm(folder: &Path, before: Root, change: &str) {
     let store = open(folder);
     let alarm = store.alarm();
     assert_eq!(root(&store), before, "{change}");
-    fasten_as_stated(&store).unwrap();
+    attach_with_saved_statement(&store).unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build();
@@ -182,7 +184,7 @@ fn check_alarm(folder: &Path, before: Root, change: &str) {
     // Reads fail too, until the store has been compared with its anchor and attached again.
     let shows = root(&store) != before;
     assert_eq!(store.get(b"q 2"), Err(StoreError::Damaged), "{change}");
-    fasten_as_stated(&store).unwrap();
+    attach_with_saved_statement(&store).unwrap();
     assert!(shows || !store.health().absence_proved, "{change}");
 }
 
@@ -214,7 +216,7 @@ fn a_store_that_was_changed_while_closed_raises_the_alarm() {
 /// Changes must not wait for a survey, and the log must not grow without limit while a survey
 /// blocks checkpoints.
 #[test]
-fn a_survey_that_is_in_the_way_begins_anew() {
+fn a_survey_that_blocks_checkpoints_is_restarted() {
     const ROWS: usize = 20_000;
     let folder = scratch();
     let options = SqliteOptions {
@@ -243,7 +245,7 @@ fn a_survey_that_is_in_the_way_begins_anew() {
 }
 
 #[test]
-fn few_rows_have_no_manifest() {
+fn a_small_store_writes_no_manifest() {
     let (folder, _) = closed();
     let store = try_open(folder.path(), SqliteOptions::default()).unwrap();
     attach_anchor(&store);

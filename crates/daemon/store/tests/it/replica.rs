@@ -183,7 +183,7 @@ async fn a_restored_store_is_refused_even_after_it_has_overtaken_the_copy() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_one_current_copy_can_take_the_store_away() {
+async fn only_one_current_copy_can_close_the_shared_store_for_a_transfer() {
     let (shared, [a, b, c]) = cluster().await;
     c.stop();
     a.set("k", Some(b"v")).await.unwrap();

@@ -94,7 +94,7 @@ fn clearing_leaves_the_tables_that_are_kept() {
 }
 
 #[test]
-fn scans_go_by_leading_components() {
+fn scans_select_records_by_the_leading_components_of_their_names() {
     let engine = Arc::new(Memory::new());
     let store = store(&engine, &keys(1, 2));
     for account in ["1", "2"] {
@@ -136,7 +136,7 @@ fn scans_go_by_leading_components() {
 }
 
 #[test]
-fn a_commit_relies_on_what_was_read() {
+fn a_commit_conflicts_if_a_record_that_it_read_has_changed() {
     let engine = Arc::new(Memory::new());
     let store = store(&engine, &keys(1, 2));
     let (read, written) = (name(&["read"]), name(&["written"]));
@@ -158,7 +158,7 @@ fn a_commit_relies_on_what_was_read() {
 }
 
 #[test]
-fn limits_are_named() {
+fn oversized_names_and_records_are_refused() {
     assert_eq!(COMPONENTS_MAX, 7);
     let engine = Arc::new(Memory::new());
     let store = store(&engine, &keys(1, 2));
@@ -191,7 +191,7 @@ fn plant(engine: &Memory, key: &[u8], value: &[u8]) -> u64 {
 }
 
 #[test]
-fn a_value_opens_only_where_and_as_it_was_put() {
+fn a_value_decrypts_only_under_its_own_key_and_version() {
     let engine = Arc::new(Memory::new());
     let sealed = store(&engine, &keys(1, 2));
     let [first, second] = [name(&["a"]), name(&["b"])];
@@ -246,7 +246,7 @@ fn every_changed_bit_of_a_value_is_noticed() {
 
 /// Stores are read by later versions: these bytes may not change.
 #[test]
-fn golden_bytes() {
+fn a_stored_record_has_fixed_bytes() {
     let engine = Arc::new(Memory::new());
     let sealed = store(&engine, &keys(1, 2));
     let name = name(&["000000000000", "us-east-1", "key"]);

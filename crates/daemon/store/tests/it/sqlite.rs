@@ -66,7 +66,7 @@ fn waiting_commits_are_finished_when_the_store_is_dropped() {
 }
 
 #[test]
-fn what_waits_is_bounded() {
+fn a_full_commit_queue_refuses_further_commits() {
     let folder = scratch();
     let store = open(folder.path());
     let value = vec![7; VALUE_BYTES_MAX];
@@ -130,7 +130,7 @@ fn a_store_behind_its_mark_is_refused_and_left_alone() {
 }
 
 #[test]
-fn a_creation_cut_short_is_begun_again() {
+fn an_interrupted_creation_of_a_store_starts_again() {
     let folder = scratch();
     drop(Folder::create(folder.path(), Kind::Dev).unwrap());
     fs::write(folder.path().join("store.db.new"), "SQLi").unwrap();
@@ -140,7 +140,7 @@ fn a_creation_cut_short_is_begun_again() {
 }
 
 #[test]
-fn files_of_others_and_of_other_versions_are_refused() {
+fn foreign_databases_and_unsupported_schemas_are_refused() {
     let check = |offset: u64, bytes: &[u8], expected: &str| {
         let folder = scratch();
         drop(open(folder.path()));
@@ -177,7 +177,7 @@ fn row_number_offset(file: &[u8], key: &[u8]) -> usize {
 
 /// SQLite's own checks do not see an index entry that leads to another row.
 #[test]
-fn an_index_entry_that_leads_astray_harms_only_its_key() {
+fn an_index_entry_that_points_to_another_row_damages_only_its_key() {
     let folder = scratch();
     let keys: Vec<String> = (10..40).map(|n| format!("key {n}")).collect();
     let store = open(folder.path());
@@ -226,7 +226,7 @@ fn an_index_entry_that_leads_astray_harms_only_its_key() {
 
 /// A key that damage has removed from the index must be reported as damaged, not as absent.
 #[test]
-fn an_index_entry_that_changed_is_not_absence() {
+fn a_key_with_an_altered_index_entry_is_not_reported_as_absent() {
     let folder = scratch();
     let store = open(folder.path());
     for key in [b"key 1", b"key 5", b"key 9"] {
@@ -255,7 +255,7 @@ fn an_index_entry_that_changed_is_not_absence() {
 /// Rows that another program removes from the file are reported as damaged, including rows that
 /// were put since the store was opened.
 #[test]
-fn a_row_that_goes_while_the_store_is_open_is_not_absence() {
+fn a_row_removed_from_the_file_of_an_open_store_is_reported_as_damaged() {
     let folder = scratch();
     must(&open(folder.path()), [put(b"old", Expect::Absent, b"v")]);
     let store = open(folder.path());

@@ -7,7 +7,7 @@ use crate::sqlite::open::open;
 use crate::sqlite::store_path;
 
 #[test]
-fn parts_have_every_row_once() {
+fn the_ranges_of_a_parallel_scan_cover_every_row_once() {
     for (highest, count, wanted) in [
         (0, 4, vec![EVERY_ROW]),
         (-5, 2, vec![EVERY_ROW]),
@@ -21,7 +21,7 @@ fn parts_have_every_row_once() {
 }
 
 #[test]
-fn several_readers_find_what_one_finds() {
+fn a_parallel_scan_finds_the_same_rows_as_a_single_reader() {
     // Two batches, and part of a third.
     const ROWS: u16 = 2_500;
     let folder = tempfile::tempdir().unwrap();

@@ -11,7 +11,7 @@ use crate::sqlite::open::Totals;
 /// A manifest without rows has no encrypted piece, and so no authentication tag. Anybody could have
 /// written it.
 #[test]
-fn a_manifest_without_rows_tells_nothing() {
+fn a_manifest_without_rows_is_ignored() {
     let folder = tempfile::tempdir().unwrap();
     let key = Secret::new([1; 32]);
     let (totals, rooted) = (Totals::default(), KeyedRoot::at(&key, Root::default()));
@@ -23,7 +23,7 @@ fn a_manifest_without_rows_tells_nothing() {
 /// A later release must be able to read this release's manifests. If it could not, it would
 /// silently read all rows at its start.
 #[test]
-fn golden_bytes() {
+fn a_manifest_with_fixed_bytes_is_read() {
     const GOLDEN: &str = "5352726f7773000150cb05c558a75d3458313d769f0b9c5fe998cce162605f175e9a60d32a96f7af1ed6513d3942db44c5ade7ca604ff48c\
         a176388bb884464304040404040404040404040404040404040404040404040404040404040404042c533886e24eaf30a65aeaffa1fcad0b\
         700ac2a183b1fb689601aef04039a7aaa6d94425eb0404d38427326a5b14951e";

@@ -28,10 +28,11 @@ impl Writer {
             }),
             (key, None) => transaction.remove(&key),
         });
-        let stated = written.and_then(|()| transaction.state(&anchorage));
+        let authenticated = written.and_then(|()| transaction.authenticate_root(&anchorage));
         let (totals, changed) = (transaction.totals, transaction.changed);
-        let stated = stated.map_err(|failure| self.undo(failure, "write a transaction"))?;
-        self.settle(totals, &changed, stated, &mut anchorage)?;
+        let authenticated =
+            authenticated.map_err(|failure| self.undo(failure, "write a transaction"))?;
+        self.settle(totals, &changed, authenticated, &mut anchorage)?;
         Ok(self.committed())
     }
 }

@@ -10,7 +10,7 @@ use crate::replay::Replay;
 use crate::sqlite::failure::{self, Failure};
 use crate::sqlite::keys::KeyHash;
 use crate::sqlite::open::{write_statement, write_totals};
-use crate::sqlite::{AnchorState, Stated};
+use crate::sqlite::{AnchorState, AuthenticatedRoot};
 
 const MISMATCH: Failure = Failure::Answer(StoreError::Damaged);
 
@@ -26,21 +26,26 @@ impl Writer {
         self.refusal().map_or(Ok(()), Err)?;
         let shared = Arc::clone(&self.shared);
         let mut anchorage = shared.anchorage();
-        if anchorage.fastened.is_some() {
+        if anchorage.attached.is_some() {
             return Err(StoreError::Closed);
         }
         self.begin()?;
         let mut transaction = Transaction::new(&self.connection, &shared, self.totals);
-        let stated = transaction.replay(replay, &anchorage);
+        let authenticated = transaction.replay(replay, &anchorage);
         let (totals, changed) = (transaction.totals, transaction.changed);
-        let stated = stated.map_err(|failure| self.undo(failure, "write a transaction"))?;
-        self.settle(totals, &changed, Some(stated), &mut anchorage)?;
+        let authenticated =
+            authenticated.map_err(|failure| self.undo(failure, "write a transaction"))?;
+        self.settle(totals, &changed, Some(authenticated), &mut anchorage)?;
         Ok(self.committed())
     }
 }
 
 impl Transaction<'_> {
-    fn replay(&mut self, replay: Replay, anchorage: &AnchorState) -> Result<Stated, Failure> {
+    fn replay(
+        &mut self,
+        replay: Replay,
+        anchorage: &AnchorState,
+    ) -> Result<AuthenticatedRoot, Failure> {
         let mut reader = BackupReader::open(replay.source)?;
         let inventory = reader.head().store.clone();
         reader.changes(|row| match row.is_deletion() {
@@ -56,7 +61,7 @@ impl Transaction<'_> {
         let root = Root::from_bytes(&replay.root);
         let rows = self.changed.values().map(|row| (row.before, row.after));
         if self.totals.keys != inventory.totals().keys
-            || (anchorage.rooted.as_ref()).is_some_and(|rooted| rooted.moved(rows) != root)
+            || (anchorage.rooted.as_ref()).is_some_and(|rooted| rooted.root_after(rows) != root)
         {
             return Err(MISMATCH);
         }
@@ -70,7 +75,7 @@ impl Transaction<'_> {
             sequence: 0,
             bytes: inventory.statement,
         };
-        Ok(Stated { root, statement })
+        Ok(AuthenticatedRoot { root, statement })
     }
 
     /// Returns the keys of the rows that this transaction has not written.
