@@ -9,7 +9,7 @@ use strongroom_key_process::arena::Heap;
 use strongroom_key_process::engine::Setup;
 use strongroom_key_process::jail::Contacts;
 use strongroom_key_process::process::Role;
-use strongroom_key_process::serve::connections::{Connections, Host, HungUp, Line, Standing};
+use strongroom_key_process::serve::connections::{Connections, Handler, HungUp, Socket, Standing};
 use strongroom_key_process::serve::{Ended, Server};
 
 use crate::connection::{Connection, Transport};
@@ -85,14 +85,14 @@ impl Role for HsmProcess {
     }
 }
 
-impl Host for HsmProcess {
-    type Guest = Connection;
+impl Handler for HsmProcess {
+    type State = Connection;
 
-    fn welcome(&self, line: Arc<Line>) -> Option<Connection> {
-        self.hsm.accept(line).ok()
+    fn on_connect(&self, socket: Arc<Socket>) -> Option<Connection> {
+        self.hsm.accept(socket).ok()
     }
 
-    fn hear(&self, connection: &Arc<Connection>, message: &[u8]) -> Result<(), HungUp> {
+    fn on_message(&self, connection: &Arc<Connection>, message: &[u8]) -> Result<(), HungUp> {
         if self.hsm.receive(connection, message) {
             Ok(())
         } else {
@@ -100,7 +100,7 @@ impl Host for HsmProcess {
         }
     }
 
-    fn part(&self, connection: &Connection) {
+    fn on_disconnect(&self, connection: &Connection) {
         self.hsm.close(connection);
     }
 
@@ -113,8 +113,8 @@ impl Host for HsmProcess {
     }
 }
 
-impl Transport for Line {
+impl Transport for Socket {
     fn send(&self, message: &[u8]) -> bool {
-        Line::send(self, message).is_ok()
+        Socket::send(self, message).is_ok()
     }
 }

@@ -45,10 +45,10 @@ fn enter(source: &'static Source) -> (Confined, Scratch) {
     let mut arena = Arena::create(8 << 20, source).unwrap();
     arena.obtain(1 << 20);
     let scratch = Scratch::reserve(source).unwrap();
-    let shelter = arena.shelter();
+    let protection = arena.protection();
     HEAP.enter_arena(arena).unwrap();
     let stdin = std::io::stdin();
-    let confined = jail::confine(&[stdin.as_fd()], shelter, Contacts::Service);
+    let confined = jail::confine(&[stdin.as_fd()], protection, Contacts::Service);
     (confined.unwrap(), scratch)
 }
 
@@ -71,7 +71,7 @@ fn wait_for_end() -> ! {
 fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
     match what {
         "report" => {
-            let held = confined.seal_off().unwrap();
+            let held = confined.apply_seccomp().unwrap();
             let lines: Vec<_> = held
                 .describe()
                 .map(|(name, held)| format!("{name}={held}"))
@@ -79,7 +79,7 @@ fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
             tell(&lines.join(" "));
         }
         "ordinary" => {
-            confined.seal_off().unwrap();
+            confined.apply_seccomp().unwrap();
             tell(&ordinary_work(scratch));
         }
         "thread" => run_in_thread(confined),
@@ -89,7 +89,7 @@ fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
                 panic!("a secret of 42 bytes");
             };
             threads::spawn(&HEAP, "lane", work).unwrap();
-            confined.seal_off().unwrap();
+            confined.apply_seccomp().unwrap();
             tell("go");
             threads::park_forever();
         }
@@ -99,12 +99,12 @@ fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
                 tell(&format!("{}", overflow(1)));
             };
             threads::spawn(&HEAP, "lane", work).unwrap();
-            confined.seal_off().unwrap();
+            confined.apply_seccomp().unwrap();
             tell("go");
             threads::park_forever();
         }
         "double free" => {
-            confined.seal_off().unwrap();
+            confined.apply_seccomp().unwrap();
             let layout = Layout::new::<[u8; 100]>();
             // SAFETY: the layout is not empty.
             let start = unsafe { HEAP.alloc(layout) };
@@ -116,7 +116,7 @@ fn work(confined: Confined, scratch: Scratch, what: &str, parent: i64) {
         _ => match what.strip_prefix("thread: ") {
             Some(what) => attempt_in_thread(confined, what.to_owned(), parent),
             None => {
-                confined.seal_off().unwrap();
+                confined.apply_seccomp().unwrap();
                 tell(&attempt(what, parent));
             }
         },
@@ -130,7 +130,7 @@ fn attempt_in_thread(confined: Confined, what: String, parent: i64) {
         tell(&attempt(&what, parent));
     };
     threads::spawn(&HEAP, "lane", work).unwrap();
-    confined.seal_off().unwrap();
+    confined.apply_seccomp().unwrap();
     tell("go");
     threads::park_forever();
 }
@@ -186,7 +186,7 @@ fn run_in_thread(confined: Confined) {
         }
     };
     threads::spawn(&HEAP, "lane", lane).unwrap();
-    confined.seal_off().unwrap();
+    confined.apply_seccomp().unwrap();
     for number in 0..1000 {
         ask.send(number).unwrap();
         assert_eq!(answered.recv().unwrap(), (number + 1, true));
@@ -218,7 +218,7 @@ fn hold(confined: Confined, seed: u64) {
         wait_for_end();
     })
     .unwrap();
-    confined.seal_off().unwrap();
+    confined.apply_seccomp().unwrap();
     tell("ready");
     threads::park_forever();
 }

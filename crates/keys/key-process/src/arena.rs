@@ -155,7 +155,7 @@ impl Arena {
             let share = (kernel.lock_limit() / SHARES_OF_USER_LIMIT).max(least + CACHE_BYTES_MIN);
             Mapping::secret(kernel, share.min(requested))?.into_obtained()
         };
-        let mapping = mapping.filter(|mapping| mapping.shelter().bytes >= least);
+        let mapping = mapping.filter(|mapping| mapping.protection().bytes >= least);
         Ok(Self::new(mapping.ok_or(io::ErrorKind::OutOfMemory)?))
     }
 
@@ -197,12 +197,12 @@ impl Arena {
     /// into locked memory only if other processes use part of that limit.
     pub fn budget_bytes(&self, least: usize) -> usize {
         let limit = self.user_limit.filter(|limit| *limit >= least);
-        self.shelter().bytes.min(limit.unwrap_or(usize::MAX))
+        self.protection().bytes.min(limit.unwrap_or(usize::MAX))
     }
 
     /// Returns the arena's protections.
-    pub fn shelter(&self) -> MemoryProtection {
-        self.mapping.shelter()
+    pub fn protection(&self) -> MemoryProtection {
+        self.mapping.protection()
     }
 
     /// Returns the kernel's page size in bytes, which is the granularity of guard pages.
@@ -222,7 +222,7 @@ impl Arena {
     /// If any secret memory is left, makes a secret mapping the arena's main memory, and keeps the
     /// locked mapping as its fallback.
     fn prefer_secret(&mut self, kernel: &'static dyn Kernel) {
-        if let Ok(secret) = Mapping::secret(kernel, self.shelter().bytes)
+        if let Ok(secret) = Mapping::secret(kernel, self.protection().bytes)
             && let Ok(reserve) = Mapping::secret(kernel, RESERVE_BYTES)
             && reserve.obtain(RESERVE_BYTES)
         {

@@ -82,16 +82,16 @@ pub struct KeyEngine {
     checkpoints: Checkpoints,
     anchor: Anchor,
     opened: RwLock<Option<Arc<Opened>>>,
-    /// A thread that needs both locks takes this one before `life`.
+    /// A thread that needs both locks takes this one before `control`.
     working_memory: Mutex<Box<dyn WorkingMemory>>,
-    life: Mutex<ControlState>,
+    control: Mutex<ControlState>,
 }
 
 /// An open domain and the keys unwrapped under it. A change of the ring replaces both, so that no
 /// key of a retired epoch stays usable.
 struct Opened {
     domain: Domain,
-    scribe: StatementSigner,
+    statement_signer: StatementSigner,
     keys: KeyCache<Key>,
 }
 
@@ -136,7 +136,7 @@ impl KeyEngine {
             anchor: Anchor::default(),
             opened: RwLock::new(None),
             working_memory: Mutex::new(setup.working_memory),
-            life: Mutex::default(),
+            control: Mutex::default(),
         }
     }
 
@@ -147,20 +147,20 @@ impl KeyEngine {
 
     /// As [`KeyEngine::handle`], but only if the request is quick enough to run on a lane.
     pub fn handle_in_lane(&self, request: &RequestFrame<'_>, out: &mut Vec<u8>) -> InLane {
-        match Need::of(request) {
-            Need::Nothing => {
+        match Cost::of(request) {
+            Cost::Quick => {
                 self.handle(request, out);
                 InLane::Done
             }
-            Need::RsaKeyPair(size) => match RsaPairs::reserve(&self.rsa, size) {
+            Cost::RsaKeyPair(size) => match RsaPairs::reserve(&self.rsa, size) {
                 Some(rsa) => {
                     self.handle_with(request, &rsa, out);
                     InLane::DoneWithSpare
                 }
                 None => InLane::TakesLong,
             },
-            Need::Milliseconds => InLane::TakesMilliseconds,
-            Need::Time => InLane::TakesLong,
+            Cost::Milliseconds => InLane::TakesMilliseconds,
+            Cost::Slow => InLane::TakesLong,
         }
     }
 
@@ -289,15 +289,15 @@ impl Answers for KeyEngine {
 }
 
 /// The cost of a request, which decides the thread that runs it.
-enum Need {
-    Nothing,
+enum Cost {
+    Quick,
     /// An RSA private-key operation or an ML-DSA signature.
     Milliseconds,
     RsaKeyPair(RsaKeySize),
-    Time,
+    Slow,
 }
 
-impl Need {
+impl Cost {
     /// Classifies `request`. A malformed body counts as quick, because it is rejected at once.
     fn of(request: &RequestFrame<'_>) -> Self {
         let spec = match request.command {
@@ -306,17 +306,17 @@ impl Need {
             | api::ChangeSlots::NUMBER
             | api::VerifyProof::NUMBER
             | api::RecoverKeys::NUMBER
-            | api::OpenSlot::NUMBER => return Self::Time,
+            | api::OpenSlot::NUMBER => return Self::Slow,
             api::ImportKey::NUMBER => return Self::of_import(request.body),
             api::Sign::NUMBER => return Self::of_signature(request.body),
             api::SignDigest::NUMBER => return Self::Milliseconds,
             api::Decrypt::NUMBER => {
                 return wire::decode::<api::Decrypt<'_>>(request.body)
-                    .map_or(Self::Nothing, |command| Self::of_decryption(command.scheme));
+                    .map_or(Self::Quick, |command| Self::of_decryption(command.scheme));
             }
             api::ReEncrypt::NUMBER => {
                 return wire::decode::<api::ReEncrypt<'_>>(request.body)
-                    .map_or(Self::Nothing, |command| {
+                    .map_or(Self::Quick, |command| {
                         Self::of_decryption(command.source_scheme)
                     });
             }
@@ -333,15 +333,15 @@ impl Need {
                 wire::decode::<api::GenerateDataKeyPairWithoutPlaintext<'_>>(request.body)
                     .map(|command| command.spec)
             }
-            _ => return Self::Nothing,
+            _ => return Self::Quick,
         };
-        spec.map_or(Self::Nothing, Self::of_spec)
+        spec.map_or(Self::Quick, Self::of_spec)
     }
 
     fn of_spec(spec: Spec) -> Self {
         match Kind::of(spec) {
             Kind::Rsa(size) => Self::RsaKeyPair(size),
-            _ => Self::Nothing,
+            _ => Self::Quick,
         }
     }
 
@@ -349,27 +349,27 @@ impl Need {
     /// because such keys are generated monthly, with no client waiting.
     fn of_new_key(body: &[u8]) -> Self {
         let Ok(command) = wire::decode::<api::GenerateKey<'_>>(body) else {
-            return Self::Nothing;
+            return Self::Quick;
         };
         match (
             Self::of_spec(command.attributes.spec),
             command.attributes.usage,
         ) {
-            (Self::RsaKeyPair(_), Usage::SignAudit) => Self::Time,
-            (need, _) => need,
+            (Self::RsaKeyPair(_), Usage::SignAudit) => Self::Slow,
+            (cost, _) => cost,
         }
     }
 
     /// Importing an RSA key is slow, because its factors are tested for primality.
     fn of_import(body: &[u8]) -> Self {
         let Ok(command) = wire::decode::<api::ImportKey<'_>>(body) else {
-            return Self::Nothing;
+            return Self::Quick;
         };
         let wrapping = TokenHeader::read(command.wrapping).map(|header| header.attributes.spec);
         match (Kind::of(command.attributes.spec), wrapping.map(Kind::of)) {
-            (Kind::Rsa(_), _) => Self::Time,
+            (Kind::Rsa(_), _) => Self::Slow,
             (_, Ok(Kind::Rsa(_))) => Self::Milliseconds,
-            _ => Self::Nothing,
+            _ => Self::Quick,
         }
     }
 
@@ -387,14 +387,14 @@ impl Need {
                 | SignatureScheme::RsaPssSha512
                 | SignatureScheme::MlDsa,
             ) => Self::Milliseconds,
-            _ => Self::Nothing,
+            _ => Self::Quick,
         }
     }
 
     fn of_decryption(scheme: EncryptionScheme) -> Self {
         match scheme {
             EncryptionScheme::OaepSha1 | EncryptionScheme::OaepSha256 => Self::Milliseconds,
-            EncryptionScheme::Symmetric | EncryptionScheme::Sm2 => Self::Nothing,
+            EncryptionScheme::Symmetric | EncryptionScheme::Sm2 => Self::Quick,
         }
     }
 }
@@ -422,9 +422,9 @@ impl<'r> Call<'_, 'r, '_> {
 
 /// Helpers for the commands.
 impl KeyEngine {
-    fn life(&self) -> MutexGuard<'_, ControlState> {
+    fn control(&self) -> MutexGuard<'_, ControlState> {
         // A panic aborts the process, so the lock is never seen poisoned.
-        self.life.lock().unwrap_or_else(PoisonError::into_inner)
+        self.control.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs `work` with the memory for Argon2id, and frees that afterwards.
@@ -458,17 +458,18 @@ impl KeyEngine {
         }
     }
 
-    /// Activates `contents`, which must be the decrypted contents of `life.seal`.
-    fn publish(&self, life: &mut ControlState, contents: Contents) {
+    /// Activates `contents`, which must be the decrypted contents of `control.seal`.
+    fn publish(&self, control: &mut ControlState, contents: Contents) {
         let Contents {
             domain,
             public_keys,
         } = contents;
-        life.slot_keys
+        control
+            .slot_keys
             .retain(|key| public_keys.contains(&key.public()));
-        life.public_keys = public_keys;
+        control.public_keys = public_keys;
         let opened = Opened {
-            scribe: StatementSigner::new(&domain),
+            statement_signer: StatementSigner::new(&domain),
             domain,
             keys: KeyCache::new(self.key_cache_bytes),
         };

@@ -48,7 +48,7 @@ pub enum Contacts {
 
 /// A process after the first step: it has lost files, network and privileges, but can still create
 /// threads.
-#[must_use = "without seal_off any system call is still allowed"]
+#[must_use = "without apply_seccomp any system call is still allowed"]
 pub struct Confined {
     protections: Protections,
     contacts: Contacts,
@@ -66,14 +66,14 @@ pub fn forbid_dumping() -> Result<(), JailError> {
 /// Enters the first step of the sandbox. The process keeps only `channels`, standard error, the
 /// resources for its `contacts`, and the ability to create threads.
 ///
-/// Call it with one thread, after the heap has entered the arena that `shelter` describes.
+/// Call it with one thread, after the heap has entered the arena that `protection` describes.
 /// `docs/design/jail.md` gives the order of the restrictions.
 ///
 /// # Errors
 /// [`JailError`] when a mandatory protection does not hold; the process should end then.
 pub fn confine(
     channels: &[BorrowedFd<'_>],
-    shelter: MemoryProtection,
+    protection: MemoryProtection,
     contacts: Contacts,
 ) -> Result<Confined, JailError> {
     if privileges::is_multithreaded() {
@@ -81,7 +81,7 @@ pub fn confine(
     }
     panics::install_hook();
     signals::restore_defaults();
-    let mut held = Protections::of_arena(shelter);
+    let mut held = Protections::of_arena(protection);
     held.set(
         Protection::FewDescriptors,
         descriptors::close_others(channels),
@@ -116,7 +116,7 @@ impl Confined {
     ///
     /// # Errors
     /// [`JailError::Seccomp`]; the process should end then.
-    pub fn seal_off(self) -> Result<Protections, JailError> {
+    pub fn apply_seccomp(self) -> Result<Protections, JailError> {
         detect_cpu_features();
         seccomp::apply(self.contacts).map_err(JailError::Seccomp)?;
         let mut held = self.protections;

@@ -139,16 +139,16 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     arena::raise_lock_limit();
     let (mut arena, scratch) = memory::take(&Source::Secretmem, secret_memory, least)?;
     let budget_bytes = arena.budget_bytes(least);
-    let crew = smallest.grown_within(budget_bytes, channels.count());
+    let plan = smallest.grown_within(budget_bytes, channels.count());
     // After the first socket, there is one socket for each worker thread of the service. An HSM has
     // no such sockets.
     let workers = match R::CONTACTS {
         Contacts::Service => channels.count() - 1,
         Contacts::Applications => 0,
     };
-    arena.obtain(crew.working_set_bytes());
-    let shelter = arena.shelter();
-    channels.keep(crew.lanes);
+    arena.obtain(plan.working_set_bytes());
+    let protection = arena.protection();
+    channels.keep(plan.lanes);
     // The sockets are leaked, because the lanes serve them for as long as the process lives.
     let channels: &'static Channels = Box::leak(Box::new(channels));
     if R::ORDINARY_BYTES > 0 {
@@ -163,16 +163,16 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
     // Likewise, the clock must initialize before the sandbox is entered.
     SystemClock.now();
     let confined =
-        jail::confine(&channels.all(), shelter, R::CONTACTS).map_err(StartError::Jail)?;
+        jail::confine(&channels.all(), protection, R::CONTACTS).map_err(StartError::Jail)?;
     let sockets = R::prepare(channels.all()).map_err(StartError::Sockets)?;
 
     // The key cache gets at most three quarters of the remaining arena. A quarter stays free,
     // because the crypto library's allocations do not fill their pages.
-    let key_cache_bytes = key_cache_bytes_max.min((budget_bytes - crew.arena_bytes()) / 4 * 3);
+    let key_cache_bytes = key_cache_bytes_max.min((budget_bytes - plan.arena_bytes()) / 4 * 3);
     let stage = Arc::new(Stage::<R>::default());
     let run_slow = |role: &R| role.run_slow(wipe_thread_state);
     spawn_worker(heap, "slow", &stage, || give_way(NICENESS), run_slow)?;
-    for number in 0..crew.pooled {
+    for number in 0..plan.pooled {
         let name = format!("pool{}", number + 1);
         let settle = move || {
             if let Some(niceness) = R::POOL_NICENESS {
@@ -180,16 +180,16 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
             }
             // Pin each pool thread. Otherwise the kernel lets two threads of low priority share a
             // processor while another processor is idle.
-            affinity::pin(number, crew.pooled);
+            affinity::pin(number, plan.pooled);
         };
         let run_pooled = |role: &R| role.run_pooled(wipe_thread_state);
         spawn_worker(heap, &name, &stage, settle, run_pooled)?;
     }
     let begin = move |protections: Protections| {
         let granted = memory::Granted {
-            arena: shelter,
+            arena: protection,
             budget_bytes,
-            scratch: scratch.shelter(),
+            scratch: scratch.protection(),
         };
         let setup = Setup {
             random: Arc::new(BufferedRandom),
@@ -202,7 +202,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         R::begin(sockets, setup, heap)
     };
     let mut begin = Some(begin);
-    for lane in 0..crew.lanes {
+    for lane in 0..plan.lanes {
         let (stage, begin) = (Arc::clone(&stage), begin.take());
         let settle = move || {
             // A lane is pinned to the processor of the service's worker thread that it serves, so
@@ -222,7 +222,7 @@ pub fn run<R: Role>(start: Start) -> Result<Infallible, StartError> {
         };
         spawn_settled(heap, &format!("lane{}", lane + 1), settle, serve)?;
     }
-    let protections = confined.seal_off().map_err(StartError::Jail)?;
+    let protections = confined.apply_seccomp().map_err(StartError::Jail)?;
     // This cannot fail, because only this thread sets the value, once.
     let _ = stage.jailed.set(protections);
     park_forever()
@@ -322,16 +322,16 @@ fn spawn_settled(
     settle: impl FnOnce() + Send + 'static,
     work: impl FnOnce() + Send + 'static,
 ) -> Result<(), StartError> {
-    let calmed = Arc::new(Barrier::new(2));
-    let is_calm = Arc::clone(&calmed);
+    let barrier = Arc::new(Barrier::new(2));
+    let thread_barrier = Arc::clone(&barrier);
     let work = move || {
         settle();
-        is_calm.wait();
+        thread_barrier.wait();
         work();
     };
     threads::spawn(heap, name, work).map_err(StartError::Thread)?;
     // `settle` makes system calls that the seccomp filter forbids, so wait for it.
-    calmed.wait();
+    barrier.wait();
     Ok(())
 }
 

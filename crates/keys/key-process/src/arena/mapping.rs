@@ -20,7 +20,7 @@ const REQUESTS_SKIPPED: u32 = 256;
 pub(super) struct Mapping {
     kernel: &'static dyn Kernel,
     base: NonNull<u8>,
-    shelter: MemoryProtection,
+    protection: MemoryProtection,
     /// The length of the accessible prefix, in bytes.
     obtained: AtomicUsize,
     /// Guards changes to `obtained` and `requests_to_skip`.
@@ -39,7 +39,7 @@ impl Mapping {
     pub(super) fn secret(kernel: &'static dyn Kernel, bytes: usize) -> io::Result<Self> {
         let bytes = whole_pages(bytes)?;
         let mut mapping = Self::new(kernel, kernel.map_secret(bytes)?, bytes, Memory::Secretmem);
-        mapping.shelter.fork_excluded = mapping.advise(Advice::LinuxDontFork);
+        mapping.protection.fork_excluded = mapping.advise(Advice::LinuxDontFork);
         Ok(mapping)
     }
 
@@ -47,8 +47,8 @@ impl Mapping {
     pub(super) fn locked(kernel: &'static dyn Kernel, bytes: usize) -> io::Result<Self> {
         let mut mapping = Self::anonymous(kernel, bytes, MapFlags::empty())?;
         // SAFETY: the range is exactly this mapping.
-        unsafe { kernel.lock(mapping.base.as_ptr(), mapping.shelter.bytes) }?;
-        mapping.shelter.memory = Memory::Locked;
+        unsafe { kernel.lock(mapping.base.as_ptr(), mapping.protection.bytes) }?;
+        mapping.protection.memory = Memory::Locked;
         Ok(mapping)
     }
 
@@ -71,12 +71,12 @@ impl Mapping {
         let base = NonNull::new(base.cast()).ok_or(io::ErrorKind::OutOfMemory)?;
         let mut mapping = Self::new(kernel, base, bytes, Memory::Unlocked);
         *mapping.obtained.get_mut() = bytes;
-        mapping.shelter.fork_excluded = mapping.advise(Advice::LinuxWipeOnFork);
+        mapping.protection.fork_excluded = mapping.advise(Advice::LinuxWipeOnFork);
         Ok(mapping)
     }
 
     fn new(kernel: &'static dyn Kernel, base: NonNull<u8>, bytes: usize, memory: Memory) -> Self {
-        let shelter = MemoryProtection {
+        let protection = MemoryProtection {
             memory,
             dump_excluded: false,
             fork_excluded: false,
@@ -85,19 +85,19 @@ impl Mapping {
         let mut mapping = Self {
             kernel,
             base,
-            shelter,
+            protection,
             obtained: AtomicUsize::new(0),
             growing: Lock::new(),
             requests_to_skip: AtomicU32::new(0),
         };
-        mapping.shelter.dump_excluded = mapping.advise(Advice::LinuxDontDump);
+        mapping.protection.dump_excluded = mapping.advise(Advice::LinuxDontDump);
         mapping
     }
 
     fn advise(&self, advice: Advice) -> bool {
         // SAFETY: the range is exactly this mapping, and none of the advices used here changes what
         // this process reads from it.
-        unsafe { rustix::mm::madvise(self.base.as_ptr().cast(), self.shelter.bytes, advice) }
+        unsafe { rustix::mm::madvise(self.base.as_ptr().cast(), self.protection.bytes, advice) }
             .is_ok()
     }
 
@@ -105,7 +105,7 @@ impl Mapping {
     /// refuses a page; pages obtained so far stay accessible.
     pub(super) fn obtain(&self, bytes: usize) -> bool {
         bytes <= self.obtained.load(Ordering::Acquire)
-            || (bytes <= self.shelter.bytes && self.grow(bytes))
+            || (bytes <= self.protection.bytes && self.grow(bytes))
     }
 
     #[cold]
@@ -131,28 +131,28 @@ impl Mapping {
     /// Obtains as many pages as the kernel grants and unmaps the rest. Returns `None` if it grants
     /// none.
     pub(super) fn into_obtained(mut self) -> Option<Self> {
-        if self.obtain(self.shelter.bytes) {
+        if self.obtain(self.protection.bytes) {
             return Some(self);
         }
         let obtained = Some(*self.obtained.get_mut()).filter(|bytes| *bytes > 0)?;
         let rest = self.base.as_ptr().wrapping_add(obtained);
         // SAFETY: the range is the inaccessible end of this mapping, which is shortened below.
-        unsafe { self.kernel.unmap(rest, self.shelter.bytes - obtained) };
-        self.shelter.bytes = obtained;
+        unsafe { self.kernel.unmap(rest, self.protection.bytes - obtained) };
+        self.protection.bytes = obtained;
         Some(self)
     }
 
     /// Frees the pages, if the kernel can do so without giving up the reservation. The contents
     /// must already be wiped.
     pub(super) fn release_pages(&mut self) {
-        let advice = match self.shelter.memory {
+        let advice = match self.protection.memory {
             Memory::Locked => Advice::LinuxDontneedLocked,
             Memory::Unlocked => Advice::LinuxDontNeed,
             // Secret pages are freed only when they are unmapped, so the mapping is replaced with a
             // new one.
             Memory::Secretmem => {
                 if *self.obtained.get_mut() > 0
-                    && let Ok(unused) = Self::secret(self.kernel, self.shelter.bytes)
+                    && let Ok(unused) = Self::secret(self.kernel, self.protection.bytes)
                 {
                     *self = unused;
                 }
@@ -161,12 +161,13 @@ impl Mapping {
         };
         // SAFETY: the range is exactly this private mapping, which is borrowed exclusively. It
         // reads as zeros afterwards. Before Linux 5.18, locked pages stay.
-        let _freed =
-            unsafe { rustix::mm::madvise(self.base.as_ptr().cast(), self.shelter.bytes, advice) };
+        let _freed = unsafe {
+            rustix::mm::madvise(self.base.as_ptr().cast(), self.protection.bytes, advice)
+        };
     }
 
-    pub(super) fn shelter(&self) -> MemoryProtection {
-        self.shelter
+    pub(super) fn protection(&self) -> MemoryProtection {
+        self.protection
     }
 
     pub(super) fn base(&self) -> NonNull<u8> {
@@ -178,7 +179,7 @@ impl Drop for Mapping {
     fn drop(&mut self) {
         // SAFETY: `base` came from mmap with exactly this length, and no borrow of the bytes
         // outlives `self`.
-        unsafe { self.kernel.unmap(self.base.as_ptr(), self.shelter.bytes) };
+        unsafe { self.kernel.unmap(self.base.as_ptr(), self.protection.bytes) };
     }
 }
 

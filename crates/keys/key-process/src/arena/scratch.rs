@@ -49,8 +49,8 @@ impl Scratch {
     }
 
     /// Returns the protection that every computation is guaranteed.
-    pub fn shelter(&self) -> MemoryProtection {
-        self.reserved.shelter()
+    pub fn protection(&self) -> MemoryProtection {
+        self.reserved.protection()
     }
 
     /// Runs `work` on `count` blocks of the best-protected memory available now, and wipes them.

@@ -32,7 +32,7 @@ impl Space {
     /// Takes permanent ownership of `mapping`. The tables come from the global allocator, so they
     /// lie outside the mapping.
     pub(super) fn new(mapping: Mapping, kernel_page_bytes: usize) -> Self {
-        let length = mapping.shelter().bytes;
+        let length = mapping.protection().bytes;
         let pages = length / PAGE_BYTES;
         let first = mapping.base().as_ptr().addr() / PAGE_BYTES;
         Self {

@@ -152,7 +152,7 @@ fn an_exhausted_arena_gives_null_and_recovers() {
 }
 
 #[test]
-fn free_memory_is_told_by_the_page() {
+fn free_memory_is_counted_in_pages() {
     let heap = heap();
     let before = heap.free_bytes();
     assert_eq!(before, ARENA_BYTES_MIN);
@@ -172,7 +172,7 @@ fn next(state: &mut u64) -> usize {
 }
 
 #[test]
-fn a_run_is_the_first_that_fits() {
+fn runs_of_pages_are_allocated_first_fit() {
     const FIRST: usize = 3;
     let mut state = 1;
     for pages in [1, 63, 64, 65, 130] {
@@ -237,7 +237,7 @@ fn churn(heap: &Heap, mark: u8) {
 }
 
 #[test]
-fn the_systems_memory_is_wiped_too() {
+fn memory_from_the_system_allocator_is_wiped_when_freed() {
     let heap = Heap::new();
     let start = allocate(&heap, layout(1000, 8));
     assert!(!heap.contains(start));
@@ -278,17 +278,17 @@ unsafe fn check_c_functions() {
 #[test]
 fn anonymous_memory_is_reported_as_such() {
     let arena = Arena::create(ARENA_BYTES_MIN, &Source::Anonymous).unwrap();
-    let shelter = arena.shelter();
-    assert_eq!(shelter.memory, Memory::Locked);
-    assert!(shelter.dump_excluded && shelter.fork_excluded);
-    assert_eq!(shelter.bytes, ARENA_BYTES_MIN);
+    let protection = arena.protection();
+    assert_eq!(protection.memory, Memory::Locked);
+    assert!(protection.dump_excluded && protection.fork_excluded);
+    assert_eq!(protection.bytes, ARENA_BYTES_MIN);
 }
 
 #[test]
 fn an_arena_has_whole_pages_whatever_their_size() {
     let whole = ARENA_BYTES_MIN + kernel_page_bytes();
     let arena = Arena::create(whole + 4095, &Source::Anonymous).unwrap();
-    assert_eq!(arena.shelter().bytes, whole);
+    assert_eq!(arena.protection().bytes, whole);
     for page_bytes in [4 << 10, 16 << 10, 64 << 10] {
         // Eight MiB and a little more are granted: the limit need not be a multiple of pages.
         let granted = (8 << 20) + 5000;
@@ -326,7 +326,7 @@ fn gaps_do_not_count_as_unfragmented_ordinary_memory() {
 }
 
 #[test]
-fn what_is_no_secret_lies_in_ordinary_memory_if_it_is_said_so() {
+fn allocations_use_ordinary_memory_only_on_request() {
     let heap = heap();
     let usual = layout(100, 8);
     // Before ordinary memory has been added, `in_ordinary` allocates in the arena.

@@ -25,16 +25,16 @@ pub(super) struct Anchor(Mutex<State>);
 struct State {
     /// Whether the store was found to match its anchor.
     is_compared: bool,
-    last: Option<Last>,
+    last: Option<SequenceBounds>,
 }
 
-/// The bounds of the store's sequence number: `standing` is the last number that the store is known
-/// to have committed, and `given` is the highest number issued.
+/// The bounds of the store's sequence number: `committed` is the last number that the store is
+/// known to have committed, and `issued` is the highest number issued.
 #[derive(Clone, Copy)]
-struct Last {
+struct SequenceBounds {
     epoch: u32,
-    standing: u64,
-    given: u64,
+    committed: u64,
+    issued: u64,
 }
 
 /// Returns the initial position of a store with `root`.
@@ -71,7 +71,7 @@ impl StatementSigner {
         }
     }
 
-    pub(super) fn state(&self, position: Position) -> Vec<u8> {
+    pub(super) fn sign(&self, position: Position) -> Vec<u8> {
         let signed = Statement::signed_bytes(&self.domain, &position);
         encode(&Statement {
             domain: self.domain,
@@ -89,7 +89,7 @@ impl StatementSigner {
         is_ours.then_some(statement.position)
     }
 
-    pub(super) fn sift(&self, found: &Found<'_>) -> Verified {
+    pub(super) fn verify(&self, found: &Found<'_>) -> Verified {
         let slots = [found.first, found.second];
         let slots = slots.into_iter().filter_map(|slot| self.read(slot));
         Verified {
@@ -186,7 +186,7 @@ impl Anchor {
         };
         state.is_compared = fit == Fit::Fits;
         if let (Fit::Fits, Some(position)) = (fit, genuine.position()) {
-            state.stand(&position);
+            state.continue_from(&position);
         }
         fit
     }
@@ -199,14 +199,14 @@ impl Anchor {
             return Err(Code::Unanchored);
         }
         let last = state.last.as_mut().ok_or(Code::Unanchored)?;
-        if base < last.standing || base > last.given {
+        if base < last.committed || base > last.issued {
             return Err(Code::AnchorRefused);
         }
-        last.standing = base;
-        last.given = last.given.checked_add(1).ok_or(Code::AnchorRefused)?;
+        last.committed = base;
+        last.issued = last.issued.checked_add(1).ok_or(Code::AnchorRefused)?;
         Ok(Position {
             epoch: last.epoch,
-            sequence: last.given,
+            sequence: last.issued,
             root,
             base,
             seal,
@@ -220,8 +220,8 @@ impl Anchor {
             return Err(Code::AnchorRefused);
         }
         let (epoch, _) = state.newest(genuine).unwrap_or_default();
-        let given = state.last.map(|last| last.given);
-        let sequences = genuine.known().map(|one| one.sequence).chain(given);
+        let issued = state.last.map(|last| last.issued);
+        let sequences = genuine.known().map(|one| one.sequence).chain(issued);
         let base = sequences.max().unwrap_or_default();
         let position = Position {
             epoch: epoch.checked_add(1).ok_or(Code::AnchorRefused)?,
@@ -230,14 +230,14 @@ impl Anchor {
             base,
             seal,
         };
-        state.stand(&position);
+        state.continue_from(&position);
         Ok(position)
     }
 
     /// Continues from `position`, which this process created.
     pub(super) fn begin(&self, position: &Position) {
         let mut state = self.state();
-        state.stand(position);
+        state.continue_from(position);
         state.is_compared = true;
     }
 
@@ -253,24 +253,24 @@ impl State {
         let (Some(last), Some(store)) = (self.last, genuine.position()) else {
             return Fit::Fits;
         };
-        if store.epoch == last.epoch && (last.standing..=last.given).contains(&store.sequence) {
+        if store.epoch == last.epoch && (last.committed..=last.issued).contains(&store.sequence) {
             Fit::Fits
         } else {
             Fit::StoreBehind
         }
     }
 
-    fn stand(&mut self, position: &Position) {
-        let given = self.last.map_or(0, |last| last.given);
-        self.last = Some(Last {
+    fn continue_from(&mut self, position: &Position) {
+        let issued = self.last.map_or(0, |last| last.issued);
+        self.last = Some(SequenceBounds {
             epoch: position.epoch,
-            standing: position.sequence,
-            given: given.max(position.sequence),
+            committed: position.sequence,
+            issued: issued.max(position.sequence),
         });
     }
 
     fn newest(&self, genuine: &Verified) -> Option<(u32, u64)> {
-        let given = self.last.map(|last| (last.epoch, last.given));
-        genuine.known().map(Position::age).chain(given).max()
+        let issued = self.last.map(|last| (last.epoch, last.issued));
+        genuine.known().map(Position::age).chain(issued).max()
     }
 }

@@ -26,7 +26,7 @@ mod tests {
     use super::is_near;
 
     #[test]
-    fn a_week_ago_is_near_and_next_week_is_not() {
+    fn only_dates_from_eight_days_ago_until_tomorrow_are_accepted() {
         let now = UnixMillis(1_795_305_600_000);
         for (label, near) in [
             ("20261113", false),

@@ -33,7 +33,7 @@ impl KeyEngine {
     pub fn danger_reveal_domain(&self) -> Result<DomainKeys, Code> {
         let opened = self.unsealed()?;
         let domain = &opened.domain;
-        let ring = match &self.life().seal {
+        let ring = match &self.control().seal {
             Some(seal) => seal.danger_ring_key(domain),
             None => return Err(Code::Sealed),
         };
@@ -55,8 +55,8 @@ impl KeyEngine {
         &self,
         key_file: &[u8],
     ) -> Result<Secret<[u8; 32]>, Code> {
-        let life = self.life();
-        let seal = life.seal.as_ref().ok_or(Code::Sealed)?;
+        let control = self.control();
+        let seal = control.seal.as_ref().ok_or(Code::Sealed)?;
         seal.danger_key_encryption_key(key_file)
     }
 

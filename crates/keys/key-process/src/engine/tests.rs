@@ -483,7 +483,7 @@ fn shares_unseal_and_a_bad_one_is_named() {
 }
 
 #[test]
-fn every_flipped_byte_of_the_seal_keeps_it_shut() {
+fn a_seal_with_any_flipped_byte_does_not_open() {
     let (_, seal) = open_engine();
     for at in 0..seal.len() {
         let mut flipped = seal.clone();
@@ -517,7 +517,7 @@ fn every_flipped_byte_of_a_token_is_refused_even_when_the_key_is_cached() {
 }
 
 #[test]
-fn every_altered_ciphertext_or_context_is_one_refusal() {
+fn every_altered_ciphertext_or_context_gets_the_same_error() {
     let (engine, _) = open_engine();
     let key = new_key(&engine);
     let ciphertext = encrypt(&engine, &key.token, b"context", b"hello");
@@ -553,7 +553,7 @@ fn every_altered_ciphertext_or_context_is_one_refusal() {
 }
 
 #[test]
-fn the_state_in_the_token_decides() {
+fn the_state_in_a_key_token_decides_whether_the_key_can_be_used() {
     let (engine, _) = open_engine();
     let key = new_key(&engine);
     let disabled = call(
@@ -773,7 +773,7 @@ fn an_abandoned_change_has_no_effect() {
 }
 
 #[test]
-fn signing_keys_follow_the_chain_of_four_labels() {
+fn signing_keys_are_derived_as_in_signature_version_4() {
     let (engine, _) = open_engine();
     let made = call(
         &engine,

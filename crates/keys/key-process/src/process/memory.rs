@@ -35,7 +35,7 @@ pub(super) fn take(
     // stay out of swap.
     let scratch = map_scratch()?;
     match map_arena(kernel, policy, least) {
-        Ok(arena) if arena.shelter().bytes >= ARENA_BESIDE_SCRATCH_BYTES_MIN => {
+        Ok(arena) if arena.protection().bytes >= ARENA_BESIDE_SCRATCH_BYTES_MIN => {
             return Ok((arena, scratch));
         }
         _ => drop(scratch),
@@ -60,7 +60,7 @@ fn map_arena(
         });
     }
     match Arena::create(ARENA_BYTES_WANTED, kernel) {
-        Ok(arena) if arena.shelter().bytes >= least => Ok(arena),
+        Ok(arena) if arena.protection().bytes >= least => Ok(arena),
         // The limit is not the cause, so advice to raise it would not help.
         Err(error @ ArenaError::TooSmall { .. }) if allowed >= least => {
             Err(StartError::Arena(error))

@@ -47,13 +47,13 @@ const EVICTABLE_MAX: usize = 256;
 const LISTENER: u64 = u64::MAX;
 
 /// Our end of a connection.
-pub struct Line(OwnedFd);
+pub struct Socket(OwnedFd);
 
 /// The peer has disconnected, or is not reading its replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HungUp;
 
-impl Line {
+impl Socket {
     /// Sends a message without blocking. A peer that does not read its replies loses them.
     ///
     /// # Errors
@@ -91,47 +91,47 @@ pub enum Standing {
 }
 
 /// The handler of connections from applications.
-pub trait Host: Sync {
+pub trait Handler: Sync {
     /// The state of one connection.
-    type Guest: Send + Sync;
+    type State: Send + Sync;
 
     /// Creates the state of a new connection, or returns `None` to reject it.
-    fn welcome(&self, line: Arc<Line>) -> Option<Self::Guest>;
+    fn on_connect(&self, socket: Arc<Socket>) -> Option<Self::State>;
 
-    /// Handles a message, and replies on the connection's [`Line`], now or later.
+    /// Handles a message, and replies on the connection's [`Socket`], now or later.
     ///
     /// # Errors
     /// [`HungUp`] to close the connection.
-    fn hear(&self, guest: &Arc<Self::Guest>, message: &[u8]) -> Result<(), HungUp>;
+    fn on_message(&self, state: &Arc<Self::State>, message: &[u8]) -> Result<(), HungUp>;
 
     /// Called when a connection has ended.
-    fn part(&self, guest: &Self::Guest);
+    fn on_disconnect(&self, state: &Self::State);
 
     /// Returns whether a connection may stay open.
-    fn standing(&self, guest: &Self::Guest) -> Standing;
+    fn standing(&self, state: &Self::State) -> Standing;
 
     /// Returns the monotonic time.
     fn now(&self) -> Instant;
 }
 
 /// The connections of a process.
-pub struct Connections<G> {
+pub struct Connections<S> {
     poll: OwnedFd,
     listener: BorrowedFd<'static>,
     /// The connections, indexed by file descriptor.
-    places: Box<[Place<G>]>,
+    places: Box<[Place<S>]>,
     /// The number of connections, and the number of lanes that serve them.
     count: AtomicUsize,
     lanes: AtomicUsize,
-    /// The second of [`Host::now`] in which the last sweep began.
+    /// The second of [`Handler::now`] in which the last sweep began.
     swept: AtomicU64,
 }
 
-type Place<G> = Mutex<Option<Arc<Held<G>>>>;
+type Place<S> = Mutex<Option<Arc<Held<S>>>>;
 
-struct Held<G> {
-    line: Arc<Line>,
-    guest: Arc<G>,
+struct Held<S> {
+    socket: Arc<Socket>,
+    state: Arc<S>,
 }
 
 /// The state of one lane.
@@ -145,7 +145,7 @@ struct Lane<W> {
 /// One-shot events: a connection is not reported again until it has been served.
 const WATCHED: EventFlags = EventFlags::IN.union(EventFlags::ONESHOT);
 
-impl<G: Send + Sync> Connections<G> {
+impl<S: Send + Sync> Connections<S> {
     /// Prepares to accept connections on `listener`, a SOCK_SEQPACKET socket. Call it before the
     /// seccomp filter is applied.
     ///
@@ -167,7 +167,7 @@ impl<G: Send + Sync> Connections<G> {
     }
 
     /// Serves connections, as one of several lanes. `before_waiting` runs whenever the lane is about to wait.
-    pub fn run_lane<H: Host<Guest = G>>(&self, host: &H, before_waiting: impl Fn()) -> Ended {
+    pub fn run_lane<H: Handler<State = S>>(&self, handler: &H, before_waiting: impl Fn()) -> Ended {
         self.lanes.fetch_add(1, Ordering::Relaxed);
         let mut lane = Lane {
             message: vec![0; MESSAGE_LENGTH_MAX],
@@ -175,13 +175,13 @@ impl<G: Send + Sync> Connections<G> {
             before_waiting,
         };
         loop {
-            self.sweep(host);
+            self.sweep(handler);
             (lane.before_waiting)();
             let timeout = (self.count.load(Ordering::Relaxed) > 0).then_some(&SWEEP_INTERVAL);
             let next = lane.watch.poll(|| self.next(Some(&AT_ONCE)).transpose());
             match next.or_else(|| self.next(timeout).transpose()) {
-                Some(Ok(LISTENER)) => self.accept(host),
-                Some(Ok(descriptor)) => self.serve(host, descriptor, &mut lane),
+                Some(Ok(LISTENER)) => self.accept(handler),
+                Some(Ok(descriptor)) => self.serve(handler, descriptor, &mut lane),
                 Some(Err(Ended)) => return Ended,
                 None => {}
             }
@@ -199,14 +199,14 @@ impl<G: Send + Sync> Connections<G> {
         }
     }
 
-    fn accept<H: Host<Guest = G>>(&self, host: &H) {
+    fn accept<H: Handler<State = S>>(&self, handler: &H) {
         match rustix::net::accept_with(self.listener, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK)
         {
-            Ok(socket) => self.take_in(host, socket),
+            Ok(socket) => self.register(handler, socket),
             // Out of resources. Return without rearming the listener, which would report the same
             // connection again at once. Closing any connection rearms it.
             Err(Errno::MFILE | Errno::NFILE | Errno::NOBUFS | Errno::NOMEM) => {
-                self.make_room(host);
+                self.make_room(handler);
                 return;
             }
             // The peer has already disconnected.
@@ -221,31 +221,36 @@ impl<G: Send + Sync> Connections<G> {
         let _watched = epoll::modify(&self.poll, self.listener, data, WATCHED);
     }
 
-    fn take_in<H: Host<Guest = G>>(&self, host: &H, socket: OwnedFd) {
+    fn register<H: Handler<State = S>>(&self, handler: &H, socket: OwnedFd) {
         let Some((descriptor, place)) = self.place_of(&socket) else {
             return;
         };
-        let line = Arc::new(Line(socket));
-        let guest = loop {
-            match host.welcome(Arc::clone(&line)) {
-                Some(guest) => break guest,
-                None if self.make_room(host) => {}
+        let socket = Arc::new(Socket(socket));
+        let state = loop {
+            match handler.on_connect(Arc::clone(&socket)) {
+                Some(state) => break state,
+                None if self.make_room(handler) => {}
                 None => return,
             }
         };
         let held = Arc::new(Held {
-            line: Arc::clone(&line),
-            guest: Arc::new(guest),
+            socket: Arc::clone(&socket),
+            state: Arc::new(state),
         });
         self.count.fetch_add(1, Ordering::Relaxed);
         *hold(place) = Some(Arc::clone(&held));
         let data = EventData::new_u64(descriptor);
-        if epoll::add(&self.poll, &line.0, data, WATCHED).is_err() {
-            self.end(host, place);
+        if epoll::add(&self.poll, &socket.0, data, WATCHED).is_err() {
+            self.end(handler, place);
         }
     }
 
-    fn serve<H: Host<Guest = G>>(&self, host: &H, descriptor: u64, lane: &mut Lane<impl Fn()>) {
+    fn serve<H: Handler<State = S>>(
+        &self,
+        handler: &H,
+        descriptor: u64,
+        lane: &mut Lane<impl Fn()>,
+    ) {
         let place = usize::try_from(descriptor).map(|index| self.places.get(index));
         let Ok(Some(place)) = place else {
             return;
@@ -254,27 +259,27 @@ impl<G: Send + Sync> Connections<G> {
         let Some(held) = hold(place).clone() else {
             return;
         };
-        let is_over = self.converse(host, &held, lane).is_err();
+        let is_over = self.serve_messages(handler, &held, lane).is_err();
         let data = EventData::new_u64(descriptor);
-        if is_over || epoll::modify(&self.poll, &held.line.0, data, WATCHED).is_err() {
-            self.end(host, place);
+        if is_over || epoll::modify(&self.poll, &held.socket.0, data, WATCHED).is_err() {
+            self.end(handler, place);
         }
     }
 
     /// Serves the messages of a connection for as long as they arrive promptly and no other
     /// connection needs the lane.
-    fn converse<H: Host<Guest = G>>(
+    fn serve_messages<H: Handler<State = S>>(
         &self,
-        host: &H,
-        held: &Held<G>,
+        handler: &H,
+        held: &Held<S>,
         lane: &mut Lane<impl Fn()>,
     ) -> Result<(), HungUp> {
         let mut in_a_row = 0;
-        let mut length = held.line.receive(&mut lane.message);
-        while let Some(heard) = length.transpose()? {
-            let heard = lane.message.get_mut(..heard).unwrap_or_default();
-            let outcome = host.hear(&held.guest, heard);
-            heard.wipe();
+        let mut length = held.socket.receive(&mut lane.message);
+        while let Some(received) = length.transpose()? {
+            let received = lane.message.get_mut(..received).unwrap_or_default();
+            let outcome = handler.on_message(&held.state, received);
+            received.wipe();
             outcome?;
             in_a_row += 1;
             let is_crowded =
@@ -283,20 +288,20 @@ impl<G: Send + Sync> Connections<G> {
                 break;
             }
             (lane.before_waiting)();
-            length = lane.watch.poll(|| held.line.receive(&mut lane.message));
+            length = lane.watch.poll(|| held.socket.receive(&mut lane.message));
         }
         Ok(())
     }
 
     /// Closes connections that timed out and surplus evictable ones, at most once a second.
-    fn sweep<H: Host<Guest = G>>(&self, host: &H) {
-        let second = host.now().0.as_secs();
+    fn sweep<H: Handler<State = S>>(&self, handler: &H) {
+        let second = handler.now().0.as_secs();
         if self.swept.fetch_max(second, Ordering::Relaxed) >= second {
             return;
         }
         let mut evictable = 0;
         for place in &self.places {
-            self.evict_if(host, place, |standing| match standing {
+            self.evict_if(handler, place, |standing| match standing {
                 Standing::Active => false,
                 Standing::Evictable => {
                     evictable += 1;
@@ -308,46 +313,47 @@ impl<G: Send + Sync> Connections<G> {
     }
 
     /// Ends one connection that can be spared, and returns whether there was one.
-    fn make_room<H: Host<Guest = G>>(&self, host: &H) -> bool {
+    fn make_room<H: Handler<State = S>>(&self, handler: &H) -> bool {
         let mut places = self.places.iter();
-        places.any(|place| self.evict_if(host, place, |standing| standing != Standing::Active))
+        places.any(|place| self.evict_if(handler, place, |standing| standing != Standing::Active))
     }
 
-    fn evict_if<H: Host<Guest = G>>(
+    fn evict_if<H: Handler<State = S>>(
         &self,
-        host: &H,
-        place: &Place<G>,
+        handler: &H,
+        place: &Place<S>,
         condition: impl FnOnce(Standing) -> bool,
     ) -> bool {
         // A second reference means that a lane is serving the connection. It must not be evicted
-        // then, because `Host::hear` must never be called after `Host::part`.
-        let evicted = hold(place)
-            .take_if(|held| Arc::strong_count(held) == 1 && condition(host.standing(&held.guest)));
-        evicted.map(|held| self.close(host, held)).is_some()
+        // then, because `Handler::on_message` must never be called after `Handler::on_disconnect`.
+        let evicted = hold(place).take_if(|held| {
+            Arc::strong_count(held) == 1 && condition(handler.standing(&held.state))
+        });
+        evicted.map(|held| self.close(handler, held)).is_some()
     }
 
-    fn end<H: Host<Guest = G>>(&self, host: &H, place: &Place<G>) {
+    fn end<H: Handler<State = S>>(&self, handler: &H, place: &Place<S>) {
         let held = hold(place).take();
         if let Some(held) = held {
-            self.close(host, held);
+            self.close(handler, held);
         }
     }
 
-    fn close<H: Host<Guest = G>>(&self, host: &H, held: Arc<Held<G>>) {
+    fn close<H: Handler<State = S>>(&self, handler: &H, held: Arc<Held<S>>) {
         self.count.fetch_sub(1, Ordering::Relaxed);
-        host.part(&held.guest);
+        handler.on_disconnect(&held.state);
         drop(held);
         self.watch_listener();
     }
 
-    fn place_of(&self, socket: &OwnedFd) -> Option<(u64, &Place<G>)> {
+    fn place_of(&self, socket: &OwnedFd) -> Option<(u64, &Place<S>)> {
         let descriptor = socket.as_fd().as_raw_fd();
         let place = self.places.get(usize::try_from(descriptor).ok()?)?;
         Some((u64::try_from(descriptor).ok()?, place))
     }
 }
 
-fn hold<G>(place: &Place<G>) -> MutexGuard<'_, Option<Arc<Held<G>>>> {
+fn hold<S>(place: &Place<S>) -> MutexGuard<'_, Option<Arc<Held<S>>>> {
     place.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

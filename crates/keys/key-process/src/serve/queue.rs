@@ -65,16 +65,16 @@ impl<T: Bytes> Queue<T> {
         self.came.notify_one();
     }
 
-    /// Waits for the next command. Returns `None` if the queue is empty and `has_else` reports
+    /// Waits for the next command. Returns `None` if the queue is empty and `has_other_work` reports
     /// other work.
-    pub fn next(&self, has_else: impl Fn() -> bool) -> Option<T> {
+    pub fn next(&self, has_other_work: impl Fn() -> bool) -> Option<T> {
         let mut content = self.content();
         loop {
             if let Some(command) = content.commands.pop_front() {
                 content.bytes -= command.bytes();
                 return Some(command);
             }
-            if has_else() {
+            if has_other_work() {
                 return None;
             }
             content = self

@@ -56,7 +56,7 @@ fn replies(socket: &OwnedFd) -> Vec<(u64, u16)> {
 }
 
 #[test]
-fn nobody_waits_for_what_takes_longer() {
+fn quick_commands_do_not_wait_for_slower_ones() {
     let (server, socket) = serve();
     let mut message = Vec::new();
     append(&mut message, 1, &Unseal { secret: b"" });
@@ -75,7 +75,7 @@ fn nobody_waits_for_what_takes_longer() {
 }
 
 #[test]
-fn what_finds_no_room_is_refused_at_once() {
+fn a_full_queue_refuses_a_command_at_once() {
     let (_, socket) = serve();
     for id in 0..=1024 {
         let mut message = Vec::new();

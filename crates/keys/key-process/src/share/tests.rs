@@ -3,7 +3,7 @@ use strongroom_base::Secret;
 use super::UnsealShare;
 
 #[test]
-fn a_share_survives_typing_and_names_every_single_mistake() {
+fn a_share_parses_from_its_text_and_every_single_typo_is_detected() {
     let share = UnsealShare {
         domain: *b"abcd",
         number: 3,

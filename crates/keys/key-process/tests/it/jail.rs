@@ -48,7 +48,7 @@ const FORBIDDEN: &[&str] = &[
 ];
 
 #[test]
-fn sealed_off_every_forbidden_call_ends_the_process() {
+fn under_seccomp_every_forbidden_call_ends_the_process() {
     for what in FORBIDDEN {
         let mut prisoner = Prisoner::start("sealed", "secretmem", what);
         let said = prisoner.hear();
@@ -70,7 +70,7 @@ fn the_filter_binds_threads_that_were_there_before_it() {
 /// Tests the first step of the sandbox: even without the seccomp filter, Landlock and the lack of
 /// privileges refuse these actions.
 #[test]
-fn confined_the_kernel_refuses_what_the_filter_would_not_see() {
+fn a_confined_process_is_restricted_even_without_seccomp() {
     let mut cases = vec![
         ("openat", libc::EACCES),
         ("connect", libc::EACCES),

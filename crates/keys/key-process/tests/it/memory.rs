@@ -184,7 +184,7 @@ fn root_finds_no_secret_through_proc_mem_and_process_vm_readv() {
 }
 
 #[test]
-fn a_core_of_everything_shows_only_registers_that_were_not_wiped() {
+fn a_full_core_dump_shows_only_unwiped_registers_and_ordinary_memory() {
     if !may_read_others() {
         return;
     }

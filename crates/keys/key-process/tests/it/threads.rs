@@ -60,7 +60,7 @@ fn mappings_at(address: usize) -> [(usize, usize, String); 2] {
 }
 
 #[test]
-fn below_a_stack_lies_a_whole_page_that_nobody_can_use() {
+fn every_stack_has_a_whole_guard_page_below_it() {
     for page_bytes in PAGES_BYTES {
         let (heap, page_bytes) = heap_in_pages(page_bytes);
         let (tell, told) = mpsc::channel();
@@ -77,7 +77,7 @@ fn below_a_stack_lies_a_whole_page_that_nobody_can_use() {
 }
 
 #[test]
-fn a_name_is_a_c_string() {
+fn a_thread_name_with_a_nul_byte_is_refused() {
     let answer = spawn(&Heap::new(), "la\0ne", || {});
     assert!(matches!(answer, Err(SpawnError::Name)));
 }

@@ -16,10 +16,10 @@ impl KeyEngine {
         command: api::AdvanceAnchor,
     ) -> Outcome<api::Anchored> {
         let opened = self.open()?;
-        let seal = self.life().seal.as_deref().map_or(0, Seal::version);
+        let seal = self.control().seal.as_deref().map_or(0, Seal::version);
         let position = self.anchor.advance(command.base, command.root, seal)?;
         Ok(api::Anchored {
-            statement: opened.scribe.state(position),
+            statement: opened.statement_signer.sign(position),
         })
     }
 
@@ -28,12 +28,13 @@ impl KeyEngine {
         command: api::CheckAnchor<'_>,
     ) -> Outcome<api::Checked> {
         let opened = self.unsealed()?;
-        let genuine = opened.scribe.sift(&command.found);
+        let genuine = opened.statement_signer.verify(&command.found);
         let fit = self.compare(&genuine)?;
         let position = genuine.position().filter(|_| fit == Fit::Fits);
         Ok(api::Checked {
             fit,
-            statement: position.map_or_else(Vec::new, |position| opened.scribe.state(position)),
+            statement: position
+                .map_or_else(Vec::new, |position| opened.statement_signer.sign(position)),
         })
     }
 
@@ -42,21 +43,21 @@ impl KeyEngine {
         command: api::AcceptAnchor<'_>,
     ) -> Outcome<api::Anchored> {
         let opened = self.unsealed()?;
-        let genuine = opened.scribe.sift(&command.found);
+        let genuine = opened.statement_signer.verify(&command.found);
         let fits = self.compare(&genuine)? == Fit::Fits;
         if fits || genuine.store_sequence() != command.sequence {
             return Err(Code::AnchorRefused);
         }
-        let seal = self.life().seal.as_deref().map_or(0, Seal::version);
+        let seal = self.control().seal.as_deref().map_or(0, Seal::version);
         let position = self.anchor.accept(&genuine, seal)?;
         Ok(api::Anchored {
-            statement: opened.scribe.state(position),
+            statement: opened.statement_signer.sign(position),
         })
     }
 
     fn compare(&self, genuine: &Verified) -> Outcome<Fit> {
-        let life = self.life();
-        let seal = life.seal.as_ref().ok_or(Code::Sealed)?;
+        let control = self.control();
+        let seal = control.seal.as_ref().ok_or(Code::Sealed)?;
         Ok(self.anchor.compare(genuine, seal.version()))
     }
 }

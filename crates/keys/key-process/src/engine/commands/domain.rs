@@ -17,28 +17,29 @@ use crate::keys::seal::{self, Contents, Seal};
 
 impl KeyEngine {
     pub(in crate::engine) fn get_status(&self, _: api::GetStatus) -> Outcome<Status> {
-        let life = self.life();
+        let control = self.control();
         let opened = self.opened();
-        let phase = match (&self.self_tests_passed, &opened, &life.seal) {
+        let phase = match (&self.self_tests_passed, &opened, &control.seal) {
             (None, _, _) => Phase::Failed,
             (_, Some(_), _) => Phase::Open,
             (_, None, Some(_)) => Phase::Sealed,
             (_, None, None) => Phase::Empty,
         };
-        let seal = life.seal.as_deref();
+        let seal = control.seal.as_deref();
         let (shares_given, shares_needed) =
-            seal.map_or((0, 0), |seal| seal.share_progress(&life.shares));
+            seal.map_or((0, 0), |seal| seal.share_progress(&control.shares));
         let is_opened = |index: usize| {
-            life.public_keys
+            control
+                .public_keys
                 .get(index)
-                .is_some_and(|it| life.has_key(it))
+                .is_some_and(|it| control.has_key(it))
         };
         Ok(Status {
             phase,
             exchange_key: self.recipient.public(),
             domain: seal.map_or([0; 16], Seal::domain_id),
             slots: List(seal.map_or_else(Vec::new, |seal| seal.slots(is_opened))),
-            unsealed_by: life.unsealed_by.clone(),
+            unsealed_by: control.unsealed_by.clone(),
             seal_version: seal.map_or(0, Seal::version),
             shares_needed,
             shares_given,
@@ -67,8 +68,8 @@ impl KeyEngine {
         command: &api::Initialize<'_>,
         memory: &mut dyn WorkingMemory,
     ) -> Outcome<api::PendingChange> {
-        let mut life = self.life();
-        if life.seal.is_some() || life.pending.is_some() {
+        let mut control = self.control();
+        if control.seal.is_some() || control.pending.is_some() {
             return Err(Code::NotEmpty);
         }
         let plan = self.seal_plan(command)?;
@@ -82,7 +83,7 @@ impl KeyEngine {
         let first = anchor::first_of([0; 32], seal.version());
         let statement = StatementSigner::new(&domain).state(first);
         let public_keys = vec![key.public()];
-        life.slot_keys = vec![key];
+        control.slot_keys = vec![key];
         let pending = Pending {
             seal,
             contents: Contents {
@@ -92,7 +93,7 @@ impl KeyEngine {
             shares,
             first: Some(first),
         };
-        Ok(life.propose(pending, statement))
+        Ok(control.propose(pending, statement))
     }
 
     fn seal_plan(&self, command: &api::Initialize<'_>) -> Outcome<seal::Plan> {
@@ -108,11 +109,11 @@ impl KeyEngine {
     }
 
     pub(in crate::engine) fn load_seal(&self, command: api::LoadSeal<'_>) -> Outcome<()> {
-        let mut life = self.life();
-        if life.seal.is_some() || life.pending.is_some() {
+        let mut control = self.control();
+        if control.seal.is_some() || control.pending.is_some() {
             return Err(Code::NotEmpty);
         }
-        life.seal = Some(Arc::new(Seal::parse(command.seal)?));
+        control.seal = Some(Arc::new(Seal::parse(command.seal)?));
         Ok(())
     }
 
@@ -122,30 +123,30 @@ impl KeyEngine {
     ) -> Outcome<api::UnsealProgress> {
         let secret = self.open_box(command.secret)?;
         self.with_memory(|memory| {
-            let mut life = self.life();
+            let mut control = self.control();
             if self.opened().is_some() {
                 return Err(Code::NotEmpty);
             }
-            let seal = life.seal.clone().ok_or(Code::Sealed)?;
-            let (progress, unsealed) = seal.unseal(&secret, &mut life.shares, memory)?;
+            let seal = control.seal.clone().ok_or(Code::Sealed)?;
+            let (progress, unsealed) = seal.unseal(&secret, &mut control.shares, memory)?;
             if let Some(unsealed) = unsealed {
-                life.shares.clear();
-                life.unsealed_by = unsealed.slot;
-                life.slot_keys = vec![unsealed.key];
-                self.publish(&mut life, unsealed.contents);
+                control.shares.clear();
+                control.unsealed_by = unsealed.slot;
+                control.slot_keys = vec![unsealed.key];
+                self.publish(&mut control, unsealed.contents);
             }
             Ok(progress)
         })
     }
 
     pub(in crate::engine) fn confirm(&self, command: api::Confirm) -> Outcome<api::Confirmed> {
-        let mut life = self.life();
-        let pending = life
+        let mut control = self.control();
+        let pending = control
             .pending
             .take_if(|pending| pending.seal.version() == command.version)
             .ok_or(Code::NothingPending)?;
-        life.seal = Some(Arc::new(pending.seal));
-        self.publish(&mut life, pending.contents);
+        control.seal = Some(Arc::new(pending.seal));
+        self.publish(&mut control, pending.contents);
         if let Some(first) = &pending.first {
             self.anchor.begin(first);
         }
@@ -155,8 +156,9 @@ impl KeyEngine {
     }
 
     pub(in crate::engine) fn abandon(&self, command: api::Abandon) -> Outcome<()> {
-        let mut life = self.life();
-        life.pending
+        let mut control = self.control();
+        control
+            .pending
             .take_if(|pending| pending.seal.version() == command.version)
             .ok_or(Code::NothingPending)?;
         Ok(())
@@ -177,32 +179,32 @@ impl KeyEngine {
     }
 
     pub(in crate::engine) fn adopt_seal(&self, command: api::AdoptSeal<'_>) -> Outcome<()> {
-        let mut life = self.life();
-        if let Some((seal, contents)) = self.open_successor(&life, command.seal)? {
-            (life.seal, life.pending) = (Some(Arc::new(seal)), None);
-            self.publish(&mut life, contents);
+        let mut control = self.control();
+        if let Some((seal, contents)) = self.open_successor(&control, command.seal)? {
+            (control.seal, control.pending) = (Some(Arc::new(seal)), None);
+            self.publish(&mut control, contents);
         }
         Ok(())
     }
 
     pub(in crate::engine) fn check_seal(&self, command: api::CheckSeal<'_>) -> Outcome<()> {
-        self.open_successor(&self.life(), command.seal).map(drop)
+        self.open_successor(&self.control(), command.seal).map(drop)
     }
 
     /// Decrypts `bytes` as a later version of the seal in use. Returns `None` if they are the seal
     /// in use itself.
     fn open_successor(
         &self,
-        life: &ControlState,
+        control: &ControlState,
         bytes: &[u8],
     ) -> Outcome<Option<(Seal, Contents)>> {
         let current = self.unsealed()?;
         let seal = Seal::parse(bytes)?;
-        let in_use = life.seal.as_ref().ok_or(Code::Sealed)?;
+        let in_use = control.seal.as_ref().ok_or(Code::Sealed)?;
         if in_use.to_bytes() == bytes {
             return Ok(None);
         }
-        let contents = in_use.open_successor(&seal, &current.domain, &life.slot_keys)?;
+        let contents = in_use.open_successor(&seal, &current.domain, &control.slot_keys)?;
         Ok(Some((seal, contents)))
     }
 
@@ -210,16 +212,16 @@ impl KeyEngine {
         &self,
         change: impl FnOnce(&Domain) -> Option<Domain>,
     ) -> Outcome<api::PendingChange> {
-        let mut life = self.life();
+        let mut control = self.control();
         let current = self.open()?;
-        if life.pending.is_some() {
+        if control.pending.is_some() {
             return Err(Code::ChangePending);
         }
         let contents = Contents {
             domain: change(&current.domain).ok_or(Code::EpochRefused)?,
-            public_keys: life.public_keys.clone(),
+            public_keys: control.public_keys.clone(),
         };
-        let seal = life
+        let seal = control
             .seal
             .as_ref()
             .ok_or(Code::Sealed)?
@@ -230,7 +232,7 @@ impl KeyEngine {
             shares: Vec::new(),
             first: None,
         };
-        Ok(life.propose(pending, Vec::new()))
+        Ok(control.propose(pending, Vec::new()))
     }
 
     pub(in crate::engine) fn get_store_keys(

@@ -21,17 +21,17 @@ impl KeyEngine {
             return Err(Code::Malformed);
         }
         let key = self.usable_key(command.token, Usage::EncryptDecrypt)?;
-        let way = Way::of(&key, command.scheme, command.context)?;
+        let key = EncryptionKey::of(&key, command.scheme, command.context)?;
         Ok(api::Ciphertext {
-            ciphertext: self.encrypt_by(way, command.plaintext)?,
+            ciphertext: self.encrypt_with(key, command.plaintext)?,
         })
     }
 
     pub(in crate::engine) fn decrypt(&self, command: api::Decrypt<'_>) -> Outcome<api::Plaintext> {
         let key = self.usable_key(command.token, Usage::EncryptDecrypt)?;
-        let way = Way::of(&key, command.scheme, command.context)?;
+        let key = EncryptionKey::of(&key, command.scheme, command.context)?;
         let recipient = Recipient::read(command.recipient)?;
-        let plaintext = decrypt_by(way, command.ciphertext)?;
+        let plaintext = decrypt_with(key, command.ciphertext)?;
         Ok(api::Plaintext {
             plaintext: recipient.address(plaintext)?,
         })
@@ -43,27 +43,27 @@ impl KeyEngine {
     ) -> Outcome<api::Ciphertext> {
         let source = self.usable_key(command.source, Usage::EncryptDecrypt)?;
         let destination = self.usable_key(command.destination, Usage::EncryptDecrypt)?;
-        let from = Way::of(&source, command.source_scheme, command.source_context)?;
-        let to = Way::of(
+        let from = EncryptionKey::of(&source, command.source_scheme, command.source_context)?;
+        let to = EncryptionKey::of(
             &destination,
             command.destination_scheme,
             command.destination_context,
         )?;
-        let plaintext = decrypt_by(from, command.ciphertext)?;
+        let plaintext = decrypt_with(from, command.ciphertext)?;
         Ok(api::Ciphertext {
-            ciphertext: self.encrypt_by(to, plaintext.expose())?,
+            ciphertext: self.encrypt_with(to, plaintext.expose())?,
         })
     }
 
-    fn encrypt_by(&self, way: Way<'_>, plaintext: &[u8]) -> Outcome<Vec<u8>> {
-        match way {
-            Way::Symmetric(key, context) => {
+    fn encrypt_with(&self, key: EncryptionKey<'_>, plaintext: &[u8]) -> Outcome<Vec<u8>> {
+        match key {
+            EncryptionKey::Symmetric(key, context) => {
                 self.seal_message(key, Maker::Encrypt, context, plaintext)
             }
-            Way::Oaep(pair, hash) => pair
+            EncryptionKey::Oaep(pair, hash) => pair
                 .encrypt(hash, plaintext)
                 .map_err(|_| Code::InputRefused),
-            Way::Sm2(pair) => pair.encrypt(plaintext).map_err(|_| Code::InputRefused),
+            EncryptionKey::Sm2(pair) => pair.encrypt(plaintext).map_err(|_| Code::InputRefused),
         }
     }
 
@@ -84,15 +84,15 @@ impl KeyEngine {
 
 /// A key with a scheme that fits it.
 #[derive(Clone, Copy)]
-enum Way<'k> {
+enum EncryptionKey<'k> {
     Symmetric(&'k MessageKey, &'k [u8]),
     Oaep(&'k RsaDecryptingKey, OaepHash),
     Sm2(&'k Sm2KeyPair),
 }
 
-impl<'k> Way<'k> {
+impl<'k> EncryptionKey<'k> {
     fn of(key: &'k Key, scheme: EncryptionScheme, context: &'k [u8]) -> Outcome<Self> {
-        let way = match (&key.form, scheme) {
+        let with_scheme = match (&key.form, scheme) {
             (Form::Symmetric(key), EncryptionScheme::Symmetric) => {
                 return Ok(Self::Symmetric(key, context));
             }
@@ -107,22 +107,24 @@ impl<'k> Way<'k> {
         };
         // Only the symmetric format binds a context. Ignoring one here would mislead the caller.
         if context.is_empty() {
-            Ok(way)
+            Ok(with_scheme)
         } else {
             Err(Code::Malformed)
         }
     }
 }
 
-fn decrypt_by(way: Way<'_>, ciphertext: &[u8]) -> Outcome<Secret<Vec<u8>>> {
+fn decrypt_with(key: EncryptionKey<'_>, ciphertext: &[u8]) -> Outcome<Secret<Vec<u8>>> {
     if ciphertext.len() > api::CIPHERTEXT_LENGTH_MAX {
         return Err(Code::CiphertextRefused);
     }
-    let opened = match way {
-        Way::Symmetric(_, context) if context.len() > api::CONTEXT_LENGTH_MAX => Err(Unauthentic),
-        Way::Symmetric(key, context) => cipher::open(key, context, ciphertext),
-        Way::Oaep(pair, hash) => pair.decrypt(hash, ciphertext),
-        Way::Sm2(pair) => pair.decrypt(ciphertext),
+    let opened = match key {
+        EncryptionKey::Symmetric(_, context) if context.len() > api::CONTEXT_LENGTH_MAX => {
+            Err(Unauthentic)
+        }
+        EncryptionKey::Symmetric(key, context) => cipher::open(key, context, ciphertext),
+        EncryptionKey::Oaep(pair, hash) => pair.decrypt(hash, ciphertext),
+        EncryptionKey::Sm2(pair) => pair.decrypt(ciphertext),
     };
     match opened {
         // Anyone can encrypt an empty plaintext to a public key, but no command here produces one

@@ -19,17 +19,17 @@ impl KeyEngine {
     pub(in crate::engine) fn sign(&self, command: api::Sign<'_>) -> Outcome<api::Signature> {
         check_message(command.message)?;
         let key = self.usable_key(command.token, Usage::SignVerify)?;
-        let way = Way::of(&key, command.scheme)?;
+        let key = SignatureKey::of(&key, command.scheme)?;
         Ok(api::Signature {
-            signature: way.sign(command.input, command.message)?,
+            signature: key.sign(command.input, command.message)?,
         })
     }
 
     pub(in crate::engine) fn verify(&self, command: api::Verify<'_>) -> Outcome<()> {
         check_message(command.message)?;
         let key = self.usable_key(command.token, Usage::SignVerify)?;
-        let way = Way::of(&key, command.scheme)?;
-        way.verify(command.input, command.message, command.signature)
+        let key = SignatureKey::of(&key, command.scheme)?;
+        key.verify(command.input, command.message, command.signature)
     }
 }
 
@@ -42,7 +42,7 @@ pub(super) fn check_message(message: &[u8]) -> Outcome<()> {
 }
 
 /// A key with a scheme that fits it.
-enum Way<'k> {
+enum SignatureKey<'k> {
     Rsa(&'k RsaKeyPair, RsaPadding, Hash),
     Ecdsa(&'k EcKeyPair, Hash),
     Ed25519(&'k Ed25519KeyPair),
@@ -51,9 +51,9 @@ enum Way<'k> {
     Sm2(&'k Sm2KeyPair),
 }
 
-impl<'k> Way<'k> {
+impl<'k> SignatureKey<'k> {
     fn of(key: &'k Key, scheme: SignatureScheme) -> Outcome<Self> {
-        let way = match (&key.form, scheme) {
+        let with_scheme = match (&key.form, scheme) {
             (Form::RsaSigning(pair), _) => {
                 rsa_scheme(scheme).map(|(padding, hash)| Self::Rsa(pair, padding, hash))
             }
@@ -68,7 +68,7 @@ impl<'k> Way<'k> {
             (Form::Sm2(pair), SignatureScheme::Sm2) => Some(Self::Sm2(pair)),
             _ => None,
         };
-        way.ok_or(Code::UsageRefused)
+        with_scheme.ok_or(Code::UsageRefused)
     }
 
     fn sign(&self, input: SignatureInput, message: &[u8]) -> Outcome<Vec<u8>> {

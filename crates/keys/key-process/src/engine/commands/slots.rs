@@ -27,7 +27,10 @@ pub(super) struct Authority {
 impl KeyEngine {
     pub(in crate::engine) fn new_challenge(&self, _: api::NewChallenge) -> Outcome<Challenge> {
         self.open()?;
-        Ok(self.life().challenges.issue(&self.recipient, &*self.random))
+        Ok(self
+            .control()
+            .challenges
+            .issue(&self.recipient, &*self.random))
     }
 
     pub(in crate::engine) fn verify_proof(&self, command: api::VerifyProof<'_>) -> Outcome<Proven> {
@@ -43,7 +46,7 @@ impl KeyEngine {
     ) -> Outcome<SlotsChanged> {
         // Checked before the proof's single-use challenge is spent, so that the service can abandon
         // the pending change and retry with the same proof.
-        if self.life().pending.is_some() {
+        if self.control().pending.is_some() {
             return Err(Code::ChangePending);
         }
         self.with_memory(|memory| self.propose_slots(command, memory))
@@ -56,7 +59,7 @@ impl KeyEngine {
         let secrets = secrets.collect::<Outcome<Vec<_>>>()?;
         let is_named = |name: &str, _| name == command.name;
         let unsealed = self.with_memory(|memory| seal.open(is_named, &secrets, memory))?;
-        self.life().remember(unsealed.key);
+        self.control().remember(unsealed.key);
         Ok(())
     }
 
@@ -89,12 +92,15 @@ impl KeyEngine {
                 (seal.without_slot(&mut contents, &name, random)?, Vec::new())
             }
         };
-        let mut life = self.life();
-        let is_unchanged = life.seal.as_ref().is_some_and(|it| Arc::ptr_eq(it, &seal));
-        if !is_unchanged || life.pending.is_some() {
+        let mut control = self.control();
+        let is_unchanged = control
+            .seal
+            .as_ref()
+            .is_some_and(|it| Arc::ptr_eq(it, &seal));
+        if !is_unchanged || control.pending.is_some() {
             return Err(Code::ProofRefused);
         }
-        life.remember(unsealed.key);
+        control.remember(unsealed.key);
         let pending = Pending {
             seal: next,
             contents,
@@ -102,7 +108,7 @@ impl KeyEngine {
             first: None,
         };
         Ok(SlotsChanged {
-            pending: life.propose(pending, Vec::new()),
+            pending: control.propose(pending, Vec::new()),
             authorized_by: unsealed.slot,
             shares: List(shares),
         })
@@ -115,7 +121,7 @@ impl KeyEngine {
         memory: &mut dyn WorkingMemory,
     ) -> Outcome<Authority> {
         let seal = self.seal_in_use()?;
-        let secrets = (self.life().challenges).redeem(&self.recipient, proof, subject)?;
+        let secrets = (self.control().challenges).redeem(&self.recipient, proof, subject)?;
         // The service can obtain the secret of a hardware slot, so that secret authorizes nothing.
         let is_accepted = |name: &str, kind: SealKind| match subject {
             _ if kind.is_hardware() => false,
@@ -132,6 +138,6 @@ impl KeyEngine {
 
     fn seal_in_use(&self) -> Outcome<Arc<Seal>> {
         self.open()?;
-        self.life().seal.clone().ok_or(Code::Sealed)
+        self.control().seal.clone().ok_or(Code::Sealed)
     }
 }

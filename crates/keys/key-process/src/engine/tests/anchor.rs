@@ -114,7 +114,7 @@ const STATEMENT_TAG: &str = "964f8f66304ab8101703f0d73676566260f4b90127103ea61bd
 type Case<'c> = (&'c str, [u8; 32], &'c [u8], &'c [u8], Fit);
 
 #[test]
-fn what_fits_and_what_does_not() {
+fn the_comparison_of_store_and_anchor_names_each_kind_of_mismatch() {
     let (seal, s) = history(4);
     let roots: Vec<_> = s.iter().map(|one| position(one).root).collect();
     let forged = {
@@ -193,7 +193,7 @@ fn history_of_another() -> (Vec<u8>, Vec<Vec<u8>>) {
 }
 
 #[test]
-fn nothing_is_answered_before_the_comparison() {
+fn keys_cannot_be_used_before_the_store_is_compared_with_its_anchor() {
     let (_, seal) = open_engine();
     let engine = unsealed(&seal);
     call(&engine, &GetStoreKeys {}).unwrap();
@@ -215,7 +215,7 @@ fn nothing_is_answered_before_the_comparison() {
 }
 
 #[test]
-fn no_sequence_is_given_twice_and_none_is_gone_back_to() {
+fn sequence_numbers_are_never_reused_or_rolled_back() {
     let (seal, s) = history(3);
     let engine = unsealed(&seal);
     let root = position(&s[3]).root;
@@ -248,7 +248,7 @@ fn no_sequence_is_given_twice_and_none_is_gone_back_to() {
 /// Within one run of the key process, the store cannot go back between two comparisons, even
 /// together with its anchor.
 #[test]
-fn a_life_remembers() {
+fn a_rollback_of_both_store_and_anchor_is_detected_within_one_run() {
     let (seal, s) = history(3);
     let engine = unsealed(&seal);
     let at = |number: usize| Disk::new(position(&s[number]).root, &s[number], &s[number]);
@@ -266,7 +266,7 @@ fn a_life_remembers() {
 /// never acknowledged. A store with the first run's statement must not match an anchor with the
 /// second run's.
 #[test]
-fn two_statements_of_one_sequence_are_not_one() {
+fn different_statements_with_the_same_sequence_do_not_match() {
     let (seal, s) = history(3);
     let engine = unsealed(&seal);
     let root = position(&s[2]).root;
@@ -278,7 +278,7 @@ fn two_statements_of_one_sequence_are_not_one() {
 }
 
 #[test]
-fn an_older_seal_does_not_fit() {
+fn a_rollback_of_the_seal_is_detected() {
     let (old, s) = history(1);
     let engine = unsealed(&old);
     let root = position(&s[1]).root;
@@ -300,7 +300,7 @@ fn an_older_seal_does_not_fit() {
 }
 
 #[test]
-fn a_mismatch_can_be_accepted_where_it_is() {
+fn accepting_a_mismatch_requires_the_sequence_of_the_store() {
     let (seal, s) = history(3);
     let old = Disk::new(position(&s[1]).root, &s[1], &s[3]);
     let engine = unsealed(&seal);

@@ -47,7 +47,7 @@ fn a_checkpoint_is_signed_with_the_boot_and_the_clock_of_the_key_process() {
 }
 
 #[test]
-fn no_checkpoint_of_a_life_goes_back() {
+fn the_checkpoints_of_a_log_only_advance_within_one_run() {
     let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let other = generate(&engine, Spec::Ed25519, Usage::SignAudit);
@@ -73,7 +73,7 @@ fn no_checkpoint_of_a_life_goes_back() {
 }
 
 #[test]
-fn what_is_refused_does_not_count() {
+fn a_refused_checkpoint_is_not_recorded() {
     let (engine, _) = open_engine();
     let token = generate(&engine, Spec::Ed25519, Usage::SignAudit);
     let other = generate(&engine, Spec::Ed25519, Usage::SignVerify);
@@ -109,7 +109,7 @@ fn a_change_of_the_ring_does_not_let_checkpoints_go_back() {
 }
 
 #[test]
-fn each_life_draws_its_boot() {
+fn each_run_has_a_random_boot_id() {
     let boot = |drawn_before| {
         let engine = KeyEngine::new(Setup {
             random: Arc::new(Counting(Mutex::new(drawn_before))),

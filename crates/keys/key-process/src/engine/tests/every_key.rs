@@ -391,7 +391,7 @@ fn plaintexts_move_between_all_schemes() {
 }
 
 #[test]
-fn others_encrypt_to_public_keys() {
+fn ciphertexts_made_elsewhere_with_the_public_key_decrypt() {
     let (engine, _) = open_engine();
     let rsa = generate(&engine, Spec::Rsa2048, Usage::EncryptDecrypt);
     let sm2 = generate(&engine, Spec::Sm2, Usage::EncryptDecrypt);
@@ -454,7 +454,7 @@ fn asymmetric_encryption_has_a_longest_plaintext_and_no_context() {
 }
 
 #[test]
-fn codes_of_every_hash_are_whole_and_verified() {
+fn macs_of_every_hash_have_full_length_and_are_verified() {
     let (engine, _) = open_engine();
     for (spec, length) in [
         (Spec::Hmac224, 28),
@@ -632,7 +632,7 @@ fn data_key_pairs_are_pairs_and_sealed_under_the_key() {
 }
 
 #[test]
-fn keys_of_every_spec_stay_themselves_however_they_are_wrapped() {
+fn keys_of_every_spec_keep_their_material_when_replicated_or_rewrapped() {
     let (engine, seal) = open_engine();
     let later = reopened(&seal);
     for (usage, specs) in USAGES {
@@ -692,7 +692,7 @@ fn material_of(engine: &KeyEngine, token: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn a_replica_has_a_sound_placement_and_is_no_wrapping_key() {
+fn replication_refuses_oversized_placements_and_wrapping_keys() {
     let (engine, _) = open_engine();
     let token = new_key(&engine).token;
     let wrapping = super::import::new_wrapping_key(&engine, Spec::Sm2, WrappingScheme::Sm2).token;

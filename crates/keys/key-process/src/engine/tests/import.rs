@@ -87,7 +87,7 @@ fn id(spec: Spec, material: &[u8]) -> MaterialId {
 /// HMAC-SHA-256 treats a long key, and that key's hash padded with zeros, as the same key. As key
 /// material, the two must still get different identifiers.
 #[test]
-fn hmac_keys_that_a_hash_would_take_for_one_have_identifiers_of_their_own() {
+fn equivalent_hmac_keys_have_different_identifiers() {
     let long = [7; 100];
     let mut hashed = strongroom_crypto::digest::sha256(&[&long]).to_vec();
     hashed.extend([0; 16]);
@@ -120,7 +120,7 @@ fn an_hmac_key_has_no_mac_that_is_its_identifier() {
 }
 
 #[test]
-fn an_rsa_key_with_a_factor_that_is_no_prime_does_not_come_in() {
+fn an_rsa_key_with_a_composite_factor_is_not_imported() {
     let (engine, _) = open_engine();
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, WrappingScheme::AesSha256);
     let false_key =
@@ -196,7 +196,7 @@ fn is_secret(spec: Spec) -> bool {
 }
 
 #[test]
-fn every_scheme_brings_in_every_spec_it_has_room_for() {
+fn every_wrapping_scheme_imports_every_spec_that_fits() {
     let (engine, _) = open_engine();
     let materials = materials();
     for scheme in WrappingScheme::ALL {
@@ -251,7 +251,7 @@ fn equal_keys_have_equal_identifiers_however_they_were_encoded() {
 }
 
 #[test]
-fn whatever_is_wrong_with_the_material_gives_one_answer() {
+fn all_invalid_key_material_gets_the_same_error() {
     let (engine, _) = open_engine();
     let scheme = WrappingScheme::AesSha256;
     let wrapping = new_wrapping_key(&engine, Spec::Rsa2048, scheme);
@@ -310,7 +310,7 @@ fn whatever_is_wrong_with_the_material_gives_one_answer() {
 }
 
 #[test]
-fn a_wrapping_key_serves_one_key_in_one_place_for_its_time() {
+fn a_wrapping_key_is_bound_to_one_key_and_placement_and_expires() {
     let (engine, _) = open_engine();
     let scheme = WrappingScheme::Sm2;
     let bound = wrapping_attributes(Spec::Sm2, scheme);

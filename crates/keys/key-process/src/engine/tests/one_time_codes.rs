@@ -39,7 +39,7 @@ fn verify(
 }
 
 #[test]
-fn a_code_counts_in_its_step_and_the_ones_beside_it() {
+fn a_code_is_valid_in_its_time_step_and_the_adjacent_ones() {
     let (engine, _) = open_engine();
     let seed = new_seed(&engine);
     assert_eq!(seed.secret.expose().len(), CODE_SEED_LENGTH);
@@ -66,7 +66,7 @@ fn a_code_counts_in_its_step_and_the_ones_beside_it() {
 }
 
 #[test]
-fn a_code_counts_once_and_none_before_it_does() {
+fn a_used_code_and_all_earlier_codes_are_refused() {
     let (engine, _) = open_engine();
     let seed = new_seed(&engine);
     for last in -3..=3 {
@@ -84,7 +84,7 @@ fn a_code_counts_once_and_none_before_it_does() {
 }
 
 #[test]
-fn what_is_no_code_of_this_seed_is_refused() {
+fn wrong_and_malformed_codes_are_refused() {
     let (engine, _) = open_engine();
     let (seed, other) = (new_seed(&engine), new_seed(&engine));
     let code = shown(&seed, 0);
@@ -106,7 +106,7 @@ fn what_is_no_code_of_this_seed_is_refused() {
 }
 
 #[test]
-fn two_codes_in_a_row_tell_how_far_a_clock_is_ahead() {
+fn two_consecutive_codes_determine_the_drift_of_a_clock() {
     let (engine, _) = open_engine();
     let seed = new_seed(&engine);
     let synchronize = |first: i64, second: i64, last: u64| {
@@ -136,7 +136,7 @@ fn two_codes_in_a_row_tell_how_far_a_clock_is_ahead() {
 }
 
 #[test]
-fn seeds_come_from_their_own_command_alone() {
+fn only_the_command_for_seeds_generates_a_seed() {
     let (engine, _) = open_engine();
     let seed = attributes(Spec::CodeSeed, Usage::VerifyCode);
     let key = GenerateKey {
@@ -170,7 +170,7 @@ fn seeds_come_from_their_own_command_alone() {
 }
 
 #[test]
-fn a_device_outlives_the_process_and_its_epoch() {
+fn a_seed_stays_valid_after_a_restart_and_rewrapping() {
     let (engine, seal) = open_engine();
     let seed = new_seed(&engine);
     let later = reopened(&seal);

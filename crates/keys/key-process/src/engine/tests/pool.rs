@@ -73,7 +73,7 @@ fn a_refused_command_leaves_its_spare() {
 }
 
 #[test]
-fn a_key_that_signs_the_audit_log_is_no_reason_to_keep_spares() {
+fn generating_an_audit_key_does_not_start_the_pool_of_spares() {
     let (engine, _) = open_engine();
     let command = rsa_2048(Usage::SignAudit);
     assert_eq!(in_lane(&engine, &command).0, InLane::TakesLong);

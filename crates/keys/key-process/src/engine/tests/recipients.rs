@@ -26,7 +26,7 @@ fn check_envelope(envelope: &[u8], holder: &RsaDecryptingKey, plaintext_bytes: u
 }
 
 #[test]
-fn every_command_that_shows_a_plaintext_shows_it_to_its_recipient_only() {
+fn every_command_with_a_recipient_encrypts_its_plaintext_for_that_recipient() {
     let (engine, _) = open_engine();
     let holder = RsaDecryptingKey::generate(RsaKeySize::Rsa2048);
     let spki = holder.public_spki();

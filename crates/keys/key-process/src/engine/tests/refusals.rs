@@ -412,7 +412,7 @@ fn every_command_refuses_keys_that_are_not_enabled() {
 }
 
 #[test]
-fn every_command_refuses_what_is_no_token() {
+fn every_command_refuses_an_invalid_key_token() {
     let (engine, _) = open_engine();
     for (name, _, _, run) in USES {
         assert_eq!(

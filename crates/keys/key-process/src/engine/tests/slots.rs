@@ -223,7 +223,7 @@ fn only_enough_shares_or_a_passphrase_of_a_current_slot_authorize() {
 }
 
 #[test]
-fn a_proof_serves_only_its_own_request() {
+fn a_proof_is_valid_only_for_its_own_request() {
     let mut server = Server::new();
     server.add("device", SealKind::Tpm);
     let (operator, service) = (Recipient::generate(), Recipient::generate());
@@ -253,7 +253,7 @@ fn a_proof_serves_only_its_own_request() {
 }
 
 #[test]
-fn a_proof_serves_once_and_operators_do_not_disturb_each_other() {
+fn a_proof_is_valid_once_and_operators_do_not_disturb_each_other() {
     let server = Server::new();
     let commands = [b"a", b"b"].map(|request| VerifyProof {
         request,
@@ -307,7 +307,7 @@ fn a_change_takes_effect_only_when_it_is_confirmed() {
 }
 
 #[test]
-fn another_node_follows_only_with_a_slot_that_remains() {
+fn another_node_adopts_a_seal_only_if_it_has_opened_a_remaining_slot() {
     let mut server = Server::new();
     let node = start(&server.seal, &server.initial).unwrap();
     let second = server.add("second", SealKind::Shares);
@@ -382,7 +382,7 @@ fn invalid_slots_are_refused() {
 }
 
 #[test]
-fn a_development_seal_proves_but_does_not_change() {
+fn a_development_seal_accepts_proofs_but_no_changes_of_slots() {
     let (engine, _) = open_engine();
     let key_file = [vec![9; 32]];
     let proof = prove(&engine, Subject::Recovery(b"a"), &key_file, b"");
@@ -438,7 +438,7 @@ fn shares_of_two_slots_are_counted_apart() {
 }
 
 #[test]
-fn every_flipped_byte_of_a_seal_with_slots_keeps_it_shut() {
+fn a_seal_with_slots_and_any_flipped_byte_does_not_open() {
     let mut server = Server::new();
     let device = server.add("device", SealKind::Tpm);
     for at in 0..server.seal.len() {

@@ -32,9 +32,9 @@ impl Process {
         let budget_bytes = arena.budget_bytes(LEAST);
         arena.obtain(WORKING_SET);
         let granted = Granted {
-            arena: arena.shelter(),
+            arena: arena.protection(),
             budget_bytes,
-            scratch: scratch.shelter(),
+            scratch: scratch.protection(),
         };
         let heap = Heap::new();
         heap.enter_arena(arena).unwrap();

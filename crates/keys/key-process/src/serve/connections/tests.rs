@@ -1,4 +1,4 @@
-//! Serving, timeouts and eviction, with one lane and a host that echoes.
+//! Serving, timeouts and eviction, with one lane and a handler that echoes.
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -12,9 +12,9 @@ use rustix::net::{
 };
 use strongroom_base::Instant;
 
-use super::{Connections, EVICTABLE_MAX, Host, HungUp, IN_A_ROW_MAX, Line, Standing};
+use super::{Connections, EVICTABLE_MAX, Handler, HungUp, IN_A_ROW_MAX, Socket, Standing};
 
-/// A host that replies with each message repeated twice. A client's last message sets its
+/// A handler that replies with each message repeated twice. A client's last message sets its
 /// [`Standing`].
 struct Echo {
     address: SocketAddrUnix,
@@ -22,30 +22,30 @@ struct Echo {
     seconds: AtomicU64,
 }
 
-impl Host for Echo {
-    type Guest = (Arc<Line>, Mutex<Standing>);
+impl Handler for Echo {
+    type State = (Arc<Socket>, Mutex<Standing>);
 
-    fn welcome(&self, line: Arc<Line>) -> Option<Self::Guest> {
+    fn on_connect(&self, socket: Arc<Socket>) -> Option<Self::State> {
         let free = self.free.load(Ordering::SeqCst).checked_sub(1)?;
         self.free.store(free, Ordering::SeqCst);
-        Some((line, Mutex::new(Standing::Active)))
+        Some((socket, Mutex::new(Standing::Active)))
     }
 
-    fn hear(&self, guest: &Arc<Self::Guest>, message: &[u8]) -> Result<(), HungUp> {
-        *guest.1.lock().unwrap() = match message {
+    fn on_message(&self, state: &Arc<Self::State>, message: &[u8]) -> Result<(), HungUp> {
+        *state.1.lock().unwrap() = match message {
             b"idle" => Standing::Evictable,
             b"stalled" => Standing::TimedOut,
             _ => Standing::Active,
         };
-        guest.0.send(&[message, message].concat())
+        state.0.send(&[message, message].concat())
     }
 
-    fn part(&self, _: &Self::Guest) {
+    fn on_disconnect(&self, _: &Self::State) {
         self.free.fetch_add(1, Ordering::SeqCst);
     }
 
-    fn standing(&self, guest: &Self::Guest) -> Standing {
-        *guest.1.lock().unwrap()
+    fn standing(&self, state: &Self::State) -> Standing {
+        *state.1.lock().unwrap()
     }
 
     fn now(&self) -> Instant {
@@ -100,7 +100,7 @@ fn echoes(client: &OwnedFd, message: &[u8]) -> bool {
 }
 
 #[test]
-fn one_lane_hears_everybody_however_much_one_says() {
+fn one_lane_serves_every_client_however_busy_the_others_are() {
     let echo = Echo::start("fairness", 4);
     let talk = || {
         let client = echo.connect();
@@ -118,7 +118,7 @@ fn one_lane_hears_everybody_however_much_one_says() {
 }
 
 #[test]
-fn a_full_host_evicts_stalled_and_idle_connections_but_no_active_one() {
+fn a_full_handler_evicts_stalled_and_idle_connections_but_no_active_one() {
     let echo = Echo::start("eviction", 3);
     let active = echo.client(b"active");
     let evicted = [echo.client(b"stalled"), echo.client(b"idle")];

@@ -39,7 +39,7 @@ fn retire(server: &mut Server) {
 }
 
 #[test]
-fn a_key_returns_disabled_and_its_epoch_stays_retired() {
+fn a_recovered_key_is_disabled_and_its_epoch_stays_retired() {
     let mut server = Server::new();
     let key = new_key(&server.engine);
     let ciphertext = encrypt(&server.engine, &key.token, b"", b"hello");
