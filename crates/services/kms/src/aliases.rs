@@ -77,7 +77,7 @@ fn require_room(core: &Core, key: &Key) -> Result<(), Failure> {
 
 /// Requires the new target to have the same family and usage as the old one (KMS API, UpdateAlias).
 /// Otherwise existing ciphertexts and signatures would silently stop working.
-fn require_likeness(old: &Key, new: &Key) -> Result<(), Failure> {
+fn require_same_family_and_usage(old: &Key, new: &Key) -> Result<(), Failure> {
     let kind = |key: &Key| (key.record.spec.family(), key.record.usage);
     if kind(old) == kind(new) {
         return Ok(());
@@ -198,7 +198,7 @@ impl Operation for UpdateAlias {
         record.updated = request.env().clock.now().into();
         let mut changes = Changes::default().put_key(Expect::At(new.version), &new.record);
         if old.name != new.name {
-            require_likeness(old, new)?;
+            require_same_family_and_usage(old, new)?;
             require_room(request.core(), new)?;
             transit::require_importer(request.call(), &name.name, new)?;
             record.target = new.name.id.clone();

@@ -39,8 +39,8 @@ pub(super) fn check_context(context: Option<&EncryptionContextType>) -> Result<(
 
 /// Checks the encryption context for decrypting `ciphertext`. A ciphertext that clients have stored
 /// may have a context with empty values, and must still decrypt. So if `ciphertext` is in our
-/// format, empty values pass this check, and [`unopened`] refuses them only if the decryption
-/// fails.
+/// format, empty values pass this check, and [`decryption_failure`] refuses them only if the
+/// decryption fails.
 pub(super) fn check_context_of(
     ciphertext: &[u8],
     context: Option<&EncryptionContextType>,
@@ -54,7 +54,10 @@ pub(super) fn check_context_of(
 
 /// Returns the error to report for a failed decryption. As in AWS, an invalid context takes
 /// precedence over any other refusal.
-pub(super) fn unopened(context: Option<&EncryptionContextType>, failure: Failure) -> Failure {
+pub(super) fn decryption_failure(
+    context: Option<&EncryptionContextType>,
+    failure: Failure,
+) -> Failure {
     match failure {
         Failure::Refused(_) if has_empty_value(context) => invalid_context().into(),
         other => other,

@@ -25,8 +25,8 @@ use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use super::cipher::{Cipher, cipher_in_use, require_usable};
 use super::cryptography::{
-    await_reply, canonical_context, check_context, encryption_keys, key_arn, material_id,
-    note_material, refusal, unopened, would_have_succeeded,
+    await_reply, canonical_context, check_context, decryption_failure, encryption_keys, key_arn,
+    material_id, note_material, refusal, would_have_succeeded,
 };
 use super::key_stores::StoreKey;
 use super::recipient::{self, Audience};
@@ -103,7 +103,7 @@ impl Operation for Decrypt {
         turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
         let decrypted = decrypt(&request, &source).await;
-        decrypted.map_err(|failure| unopened(source.context, failure))
+        decrypted.map_err(|failure| decryption_failure(source.context, failure))
     }
 }
 
@@ -173,7 +173,7 @@ impl Operation for ReEncrypt {
         turns::to_use_key(&mut request).await?;
         let source = Source::from(request.input());
         let moved = re_encrypt(&request, &source).await;
-        moved.map_err(|failure| unopened(source.context, failure))
+        moved.map_err(|failure| decryption_failure(source.context, failure))
     }
 }
 

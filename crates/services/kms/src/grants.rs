@@ -334,7 +334,7 @@ fn pairs(EncryptionContextType(pairs): EncryptionContextType) -> BTreeMap<String
 
 /// The reason that a principal cannot be resolved. Each operation reports the reason with its own
 /// error.
-enum Unnamed {
+enum UnresolvedPrincipal {
     /// No user or role has this unique ID, for example because that user or role was deleted.
     UniqueId,
     Refused(Refusal),
@@ -361,8 +361,8 @@ fn party(
         return Ok(None);
     };
     let named = named(call, principal)?.map_err(|unnamed| match unnamed {
-        Unnamed::UniqueId => not_valid(member),
-        Unnamed::Refused(refusal) => refusal,
+        UnresolvedPrincipal::UniqueId => not_valid(member),
+        UnresolvedPrincipal::Refused(refusal) => refusal,
     })?;
     Ok(Some(named))
 }
@@ -372,9 +372,10 @@ fn party(
 fn named(
     call: &Call<'_>,
     principal: &PrincipalIdType,
-) -> Result<Result<GrantParty, Unnamed>, Failure> {
+) -> Result<Result<GrantParty, UnresolvedPrincipal>, Failure> {
     let text = principal.as_str();
-    let invalid = |text: String| Unnamed::Refused(Refusal::new(KmsException::InvalidArn, text));
+    let invalid =
+        |text: String| UnresolvedPrincipal::Refused(Refusal::new(KmsException::InvalidArn, text));
     let (account, absent) = match Principal::parse("AWS", text) {
         Some(Principal::Account {
             account,
@@ -383,7 +384,7 @@ fn named(
         | Some(Principal::Identity { account, .. }) => {
             (Some(account), invalid(text::principal_not_valid(text)))
         }
-        Some(Principal::UniqueId(_)) => (None, Unnamed::UniqueId),
+        Some(Principal::UniqueId(_)) => (None, UnresolvedPrincipal::UniqueId),
         _ => return Ok(Err(invalid(text::principal_arn_not_valid(text)))),
     };
     let bound = identity::bound(call.core, "AWS", text, call.region.partition())?;
@@ -451,8 +452,8 @@ fn filter(request: &Authorized<'_, ListGrants>) -> Result<Option<GrantParty>, Fa
     };
     match named(request.call(), principal)? {
         Ok(named) => Ok(Some(named)),
-        Err(Unnamed::Refused(refusal)) => Err(refusal.into()),
-        Err(Unnamed::UniqueId) => Err(refuse_with(
+        Err(UnresolvedPrincipal::Refused(refusal)) => Err(refusal.into()),
+        Err(UnresolvedPrincipal::UniqueId) => Err(refuse_with(
             KmsException::InvalidArn,
             text::GRANTEE_FILTER_NOT_VALID,
         )),
@@ -624,11 +625,11 @@ fn own_principal(request: &Authorized<'_, ListRetirableGrants>) -> Result<GrantP
     };
     match named(request.call(), principal)? {
         Ok(named) if named.account() == Some(&caller.account) => Ok(named),
-        Ok(_) | Err(Unnamed::UniqueId) => Err(refuse_with(
+        Ok(_) | Err(UnresolvedPrincipal::UniqueId) => Err(refuse_with(
             KmsException::NotFound,
             text::retiring_principal_not_found(principal.as_str()),
         )),
-        Err(Unnamed::Refused(refusal)) => Err(refusal.into()),
+        Err(UnresolvedPrincipal::Refused(refusal)) => Err(refusal.into()),
     }
 }
 

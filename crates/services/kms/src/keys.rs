@@ -149,7 +149,7 @@ impl Operation for CreateKey {
             return request.commit(changes).await.map(|()| answer);
         };
         let committed = request.commit(in_store.join(changes, &key.record)).await;
-        if committed.as_ref().is_err_and(is_certain) {
+        if committed.as_ref().is_err_and(had_no_effect) {
             Box::pin(in_store.abandon(request.core(), &key.record)).await;
         }
         committed.map(|()| answer)
@@ -157,7 +157,7 @@ impl Operation for CreateKey {
 }
 
 /// Returns whether a failed commit is known to have had no effect.
-fn is_certain(failure: &Failure) -> bool {
+fn had_no_effect(failure: &Failure) -> bool {
     matches!(failure, Failure::Conflict | Failure::Refused(_))
         || matches!(
             failure,

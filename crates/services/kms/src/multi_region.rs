@@ -90,7 +90,7 @@ impl Operation for ReplicateKey {
         let changes = audit_in_other_region(&request, changes, "CreateKey", &replica, None)?;
         let changes = server_events::put_synchronized(&core.env, changes, primary)?;
         let answer = ReplicateKeyResponse {
-            replica_key_metadata: Some(metadata_at_first(&replica)),
+            replica_key_metadata: Some(metadata_while_creating(&replica)),
             replica_policy: Some(
                 given
                     .unwrap_or_else(|| default_key_policy_document(&name))
@@ -217,7 +217,7 @@ fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
     MaterialRecord {
         id: material.id,
         token: None,
-        role: awaited_in_all(material.role),
+        role: role_after_replication(material.role),
         rotated: material.rotated,
         expires: None,
         description: None,
@@ -226,7 +226,7 @@ fn still_to_import(material: &MaterialRecord) -> MaterialRecord {
 
 /// Returns the role of a material after a replica is added. KMS API, ImportKeyMaterial: rotation to
 /// new material must wait until every Region has it, and the new replica does not have it yet.
-fn awaited_in_all(role: MaterialRole) -> MaterialRole {
+fn role_after_replication(role: MaterialRole) -> MaterialRole {
     match role {
         MaterialRole::PendingRotation => MaterialRole::PendingMultiRegionImport,
         MaterialRole::Permanent
@@ -247,7 +247,7 @@ fn relate(
         record.multi_region.clone_from(&replica.record.multi_region);
         if record.origin == KeyOrigin::External {
             for material in &mut record.materials {
-                material.role = awaited_in_all(material.role);
+                material.role = role_after_replication(material.role);
             }
         }
     })
@@ -269,7 +269,7 @@ fn audit_in_other_region<O: Operation>(
 
 /// Returns the replica's metadata in the state Creating, as AWS does. Here the replica is already
 /// usable when the client reads the response.
-fn metadata_at_first(replica: &Key) -> KeyMetadata {
+fn metadata_while_creating(replica: &Key) -> KeyMetadata {
     KeyMetadata {
         key_state: Some(WireState::Creating),
         enabled: Some(BooleanType(false)),
@@ -313,7 +313,7 @@ impl Operation for UpdatePrimaryRegion {
             return Ok(NoOutput);
         }
         replica.require_state(USABLE)?;
-        retirement::require_kept_by(replica, primary)?;
+        retirement::require_retirements_kept(replica, primary)?;
         let records = &request.core().records;
         let regions = regions.clone().with_primary(&replica.name.region);
         let mut keys = related(records, primary)?;

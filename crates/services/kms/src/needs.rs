@@ -53,7 +53,7 @@ fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> 
         for (number, version) in key_versions::earlier(records, &key, &alias.name)? {
             add(&version, Relation::Version(number, alias.name.clone()));
         }
-        if let Some((name, named)) = crate::versions::governor(records, &key, &alias.name)? {
+        if let Some((name, named)) = crate::versions::governing_key(records, &key, &alias.name)? {
             add(&named, Relation::Governor(name.to_owned()));
         }
     }

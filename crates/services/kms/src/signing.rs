@@ -185,11 +185,11 @@ fn signature_input(
     message: &[u8],
 ) -> Result<SignatureInput, Failure> {
     let invalid = |text: String| Err(refuse_with(KmsException::Validation, text));
-    let Some(taken) = taken(algorithm, message_type) else {
+    let Some(form) = message_form(algorithm, message_type) else {
         return invalid(incompatible(key, algorithm, message_type));
     };
-    if taken.length.is_none_or(|length| length == message.len()) {
-        return Ok(taken.input);
+    if form.length.is_none_or(|length| length == message.len()) {
+        return Ok(form.input);
     }
     invalid(match message_type {
         MessageType::ExternalMu => text::external_mu_length(algorithm.as_str()),
@@ -204,14 +204,14 @@ fn signature_input(
 fn incompatible(key: &Key, algorithm: SigningAlgorithmSpec, message_type: MessageType) -> String {
     let spec = key.record.spec;
     let mut others = spec.signing_algorithms().iter();
-    if others.any(|other| taken(*other, message_type).is_some()) {
+    if others.any(|other| message_form(*other, message_type).is_some()) {
         return text::message_type_without_algorithm(message_type.as_str(), algorithm.as_str());
     }
     text::message_type_without_key_spec(message_type.as_str(), spec.wire().as_str())
 }
 
 /// The form in which an algorithm accepts a message.
-struct Taken {
+struct MessageForm {
     input: SignatureInput,
     /// The required length in bytes, if it is fixed.
     length: Option<usize>,
@@ -219,9 +219,9 @@ struct Taken {
 
 /// Returns the form of a message of this type, or `None` if `algorithm` does not accept the type
 /// (KMS API, Sign, MessageType).
-fn taken(algorithm: SigningAlgorithmSpec, message_type: MessageType) -> Option<Taken> {
+fn message_form(algorithm: SigningAlgorithmSpec, message_type: MessageType) -> Option<MessageForm> {
     use SigningAlgorithmSpec as Algorithm;
-    let message = |length| Taken {
+    let message = |length| MessageForm {
         input: SignatureInput::Message,
         length,
     };
@@ -229,16 +229,16 @@ fn taken(algorithm: SigningAlgorithmSpec, message_type: MessageType) -> Option<T
         // Ed25519ph hashes its input, so the client's digest is the message and is hashed again
         // (RFC 8032 §5.1).
         (MessageType::Digest, Algorithm::Ed25519PhSha512) => Some(message(Some(64))),
-        (MessageType::PreHash, Algorithm::Ed25519PhSha512) => Some(Taken {
+        (MessageType::PreHash, Algorithm::Ed25519PhSha512) => Some(MessageForm {
             input: SignatureInput::Digest,
             length: Some(64),
         }),
         (MessageType::Raw, _) => Some(message(None)),
-        (MessageType::Digest, _) => Some(Taken {
+        (MessageType::Digest, _) => Some(MessageForm {
             input: SignatureInput::Digest,
             length: Some(digest_length(algorithm)?),
         }),
-        (MessageType::ExternalMu, Algorithm::MlDsaShake256) => Some(Taken {
+        (MessageType::ExternalMu, Algorithm::MlDsaShake256) => Some(MessageForm {
             input: SignatureInput::ExternalMu,
             length: Some(64),
         }),

@@ -58,7 +58,7 @@ pub async fn require_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<(),
 /// As [`require_encryption`], and audits a success as a dry run. Use it for a key in another
 /// Region. That Region's audit events would otherwise not show that the caller needs this
 /// permission.
-pub async fn rehearse_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<(), Failure> {
+pub async fn dry_run_encryption(call: &Call<'_>, input: &Json<'_>) -> Result<(), Failure> {
     require_encryption(call, input).await?;
     call.note_parameters(recorded::input(
         call.op.service,

@@ -97,7 +97,7 @@ pub(crate) fn wire(number: u32) -> Version {
 /// If `alias` has the form `NAME/-vN` and makes `key` an earlier, imported version of the transit
 /// key `NAME`, returns `NAME` and the key that has that alias. That key *governs* its earlier
 /// versions; see [`key_versions`].
-pub(crate) fn governor<'a>(
+pub(crate) fn governing_key<'a>(
     records: &Repository,
     key: &Key,
     alias: &'a str,

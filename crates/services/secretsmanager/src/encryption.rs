@@ -352,7 +352,7 @@ impl Keyring<'_> {
         let (call, _) = self
             .request("Encrypt", Json::Null)?
             .prepare(self.call, &request_id)?;
-        let result = uses::rehearse_encryption(&call, &input).await;
+        let result = uses::dry_run_encryption(&call, &input).await;
         self.call.adopt_denial(&call);
         result.map_err(|failure| self.key_error(Some(key_id), failure, encryption_failure))
     }

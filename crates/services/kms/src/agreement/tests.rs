@@ -18,7 +18,7 @@ async fn call(bench: &Bench, region: &str, operation: &str, input: &Value) -> Va
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_keys_agree() {
+async fn two_keys_derive_the_same_shared_secret() {
     let bench = Bench::new().await;
     for (region, spec) in [
         ("us-east-1", "ECC_NIST_P256"),
@@ -40,7 +40,7 @@ async fn two_keys_agree() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_encapsulated_is_decapsulated() {
+async fn decapsulation_returns_the_encapsulated_secret() {
     let bench = Bench::new().await;
     for spec in ["ML_KEM_512", "ML_KEM_768", "ML_KEM_1024"] {
         let (id, _) = key(&bench, "us-east-1", spec, "ENCAPSULATE_DECAPSULATE").await;

@@ -16,7 +16,7 @@ async fn ends(bench: &Bench, name: &str, target: &Value) -> [(&'static str, Stri
 }
 
 #[tokio::test]
-async fn a_name_of_aws_is_refused_to_whoever_may_name_the_key() {
+async fn the_reserved_alias_prefix_is_refused_after_authorization() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let own = &made["KeyMetadata"]["Arn"];

@@ -16,7 +16,7 @@ async fn pair(bench: &Bench, region: &str, spec: &str) -> Result<Value, Refusal>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sm2_pairs_are_of_chinese_regions() {
+async fn sm2_key_pairs_are_offered_only_in_china_regions() {
     let bench = Bench::new().await;
     let made = pair(&bench, "cn-north-1", "SM2").await.unwrap();
     assert_eq!(made["KeyPairSpec"], json!("SM2"));
@@ -29,7 +29,7 @@ async fn sm2_pairs_are_of_chinese_regions() {
 }
 
 #[tokio::test]
-async fn whoever_waited_for_a_pair_is_decided_on_again() {
+async fn a_call_that_waited_for_a_key_pair_is_authorized_again() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];

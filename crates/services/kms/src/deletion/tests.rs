@@ -11,7 +11,7 @@ async fn check(bench: &Bench, operation: &str, input: &Value, exception: &str, t
 }
 
 #[tokio::test]
-async fn only_a_key_that_is_to_be_deleted_is_kept() {
+async fn cancelling_a_deletion_requires_a_key_that_is_pending_deletion() {
     let bench = Bench::new().await;
     for (asked, rest) in [
         (json!({}), "is not pending deletion."),
@@ -31,7 +31,7 @@ async fn only_a_key_that_is_to_be_deleted_is_kept() {
 }
 
 #[tokio::test]
-async fn a_window_has_seven_to_thirty_days() {
+async fn the_waiting_period_is_seven_to_thirty_days() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["Arn"];

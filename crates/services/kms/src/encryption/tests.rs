@@ -128,7 +128,7 @@ async fn checks_come_in_the_order_of_aws() {
 
 /// CloudTrail shows the ARN of every key, but a material ID only for symmetric keys.
 #[tokio::test(flavor = "multi_thread")]
-async fn only_symmetric_material_is_on_the_trail() {
+async fn audit_events_have_a_material_id_only_for_symmetric_keys() {
     let bench = Bench::new().await;
     let (symmetric, rsa) = keys(&bench).await;
     for (key, algorithm, shows_material) in
@@ -147,7 +147,7 @@ async fn only_symmetric_material_is_on_the_trail() {
 const INVALID: (&str, &str) = ("ValidationException", "Invalid EncryptionContext");
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_value_of_an_encryption_context_is_empty() {
+async fn an_empty_value_in_an_encryption_context_is_refused() {
     let bench = Bench::new().await;
     let key = key(&bench, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT").await;
     let input = json!({"KeyId": key, "Plaintext": "QUJD"});
@@ -206,7 +206,7 @@ async fn no_value_of_an_encryption_context_is_empty() {
 
 /// The context of an older ciphertext can have empty values.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_once_encrypted_with_an_empty_value_opens() {
+async fn an_existing_ciphertext_with_an_empty_context_value_still_decrypts() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let id = made["KeyMetadata"]["KeyId"].as_str().unwrap();
@@ -243,7 +243,7 @@ async fn what_was_once_encrypted_with_an_empty_value_opens() {
 /// A context value that is a JSON number counts as the exact text that the request has, without
 /// rounding.
 #[tokio::test(flavor = "multi_thread")]
-async fn two_numbers_in_an_encryption_context_are_never_one() {
+async fn numbers_in_an_encryption_context_are_compared_as_exact_text() {
     let bench = Bench::new().await;
     let key = key(&bench, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT").await;
     let call = async |operation: &str, body: String| {

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use crate::workbench::Bench;
 
 #[tokio::test]
-async fn no_key_that_takes_long_is_made_for_who_has_gone() {
+async fn a_queued_rsa_key_is_not_created_after_its_client_disconnects() {
     let bench = Arc::new(Bench::new().await);
     let turns = fill(&bench.core.queues.rsa_generation);
     let (told, is_told) = oneshot::channel();
@@ -32,7 +32,7 @@ async fn no_key_that_takes_long_is_made_for_who_has_gone() {
 }
 
 #[tokio::test]
-async fn a_marker_is_of_the_owners_that_were_asked_for() {
+async fn a_marker_is_valid_only_for_the_same_resource_owners() {
     let bench = Bench::new().await;
     for _ in 0..3 {
         bench.call("CreateKey", &json!({})).await.unwrap();

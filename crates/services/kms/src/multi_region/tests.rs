@@ -157,7 +157,7 @@ fn waiting(bench: &Bench, kind: TimerKind) -> usize {
 }
 
 #[tokio::test]
-async fn a_replica_is_answered_as_creating_and_is_ready() {
+async fn a_new_replica_is_reported_as_creating_but_is_usable_at_once() {
     let bench = Bench::new().await;
     let family = Family::make(&bench, json!({"Description": "home"})).await;
     let input = json!({
@@ -186,7 +186,7 @@ async fn a_replica_is_answered_as_creating_and_is_ready() {
 }
 
 #[tokio::test]
-async fn related_keys_open_what_any_of_them_sealed() {
+async fn related_keys_decrypt_each_others_ciphertexts() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE, ASIA]).await;
     for from in [HOME, EUROPE, ASIA] {
@@ -205,7 +205,7 @@ async fn related_keys_open_what_any_of_them_sealed() {
 }
 
 #[tokio::test]
-async fn the_arn_of_a_related_key_elsewhere_is_the_wrong_key_of_a_ciphertext() {
+async fn decryption_refuses_the_arn_of_a_related_key_in_another_region() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let sealed = family.encrypt(HOME).await;
@@ -248,7 +248,7 @@ async fn the_arn_of_a_related_key_elsewhere_is_the_wrong_key_of_a_ciphertext() {
 /// In Decrypt, AWS looks up the ciphertext's key before it considers KeyId. So if that key is not
 /// in the Region, no KeyId helps. Other operations do not behave like this.
 #[tokio::test]
-async fn where_the_key_of_a_ciphertext_is_not_no_name_helps() {
+async fn decrypt_fails_with_any_key_id_if_the_ciphertexts_key_is_not_in_the_region() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
@@ -298,7 +298,7 @@ async fn where_the_key_of_a_ciphertext_is_not_no_name_helps() {
 }
 
 #[tokio::test]
-async fn replication_is_refused_with_the_text_of_its_fault() {
+async fn each_refusal_of_replication_states_its_cause() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let single = bench.call("CreateKey", &json!({})).await.unwrap();
@@ -390,7 +390,7 @@ async fn replication_is_refused_with_the_text_of_its_fault() {
 }
 
 #[tokio::test]
-async fn the_policy_given_is_the_replicas_own() {
+async fn the_policy_in_replicate_key_applies_to_the_replica() {
     let bench = Bench::new().await;
     let family = Family::make(&bench, json!({})).await;
     let policy = |action: &str, region: &str| {
@@ -431,7 +431,7 @@ async fn the_policy_given_is_the_replicas_own() {
 }
 
 #[tokio::test]
-async fn what_belongs_to_one_region_changes_in_it_alone() {
+async fn independent_properties_change_only_in_their_own_region() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let home = family.describe(HOME).await;
@@ -467,7 +467,7 @@ async fn what_belongs_to_one_region_changes_in_it_alone() {
 }
 
 #[tokio::test]
-async fn the_primary_moves_and_every_key_knows() {
+async fn a_change_of_the_primary_region_updates_every_related_key() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE, ASIA]).await;
     let next = Millis(2_000_000_000_000);
@@ -541,7 +541,7 @@ async fn the_primary_does_not_move_to_or_from_a_key_that_cannot_be_used() {
 }
 
 #[tokio::test]
-async fn a_primary_is_deleted_when_its_window_after_the_last_replica_is_over() {
+async fn the_waiting_period_of_a_primary_starts_when_its_last_replica_is_deleted() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE, ASIA]).await;
     let sealed = family.encrypt(HOME).await;
@@ -581,7 +581,7 @@ async fn a_primary_is_deleted_when_its_window_after_the_last_replica_is_over() {
 }
 
 #[tokio::test]
-async fn replicas_that_are_due_together_go_one_after_the_other() {
+async fn replicas_that_are_due_together_are_all_deleted_before_their_primary() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE, ASIA, "us-west-2"]).await;
     let input = json!({"PendingWindowInDays": 7});
@@ -599,7 +599,7 @@ async fn replicas_that_are_due_together_go_one_after_the_other() {
 }
 
 #[tokio::test]
-async fn a_cancelled_primary_rests_and_its_deletion_does_not_come_back() {
+async fn a_primary_whose_deletion_was_cancelled_stays_disabled_after_its_replica_is_deleted() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     family.call(HOME, "ScheduleKeyDeletion", json!({})).await;
@@ -675,7 +675,7 @@ async fn a_replica_mirrors_rotations_and_holds_all_materials() {
 }
 
 #[tokio::test]
-async fn the_key_is_rotated_where_its_primary_is_now() {
+async fn automatic_rotation_continues_in_the_new_primary_region() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let old = family.encrypt(HOME).await;
@@ -763,7 +763,7 @@ async fn imported_material_stays_where_it_was_imported() {
 }
 
 #[tokio::test]
-async fn changes_at_one_time_are_all_made_or_refused() {
+async fn concurrent_changes_are_each_applied_or_refused() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[ASIA]).await;
     let replicate =
@@ -793,7 +793,7 @@ async fn changes_at_one_time_are_all_made_or_refused() {
 }
 
 #[tokio::test]
-async fn a_stale_view_of_any_related_key_is_no_ground_for_a_change() {
+async fn a_change_based_on_a_stale_related_key_conflicts() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let records = &bench.core.records;
@@ -818,7 +818,7 @@ async fn a_stale_view_of_any_related_key_is_no_ground_for_a_change() {
 }
 
 #[tokio::test]
-async fn both_regions_have_an_event_of_what_concerns_both() {
+async fn an_operation_across_regions_is_audited_in_both() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     family
@@ -892,7 +892,7 @@ async fn a_key_with_too_many_materials_is_not_replicated() {
 }
 
 #[tokio::test]
-async fn a_keys_state_comes_before_its_role_and_before_tags() {
+async fn the_state_of_a_key_is_checked_before_its_role_and_before_tags() {
     let bench = Bench::new().await;
     let family = Family::with_replicas(&bench, &[EUROPE]).await;
     let move_here = json!({"PrimaryRegion": EUROPE});

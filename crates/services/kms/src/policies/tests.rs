@@ -51,7 +51,7 @@ async fn check(bench: &Bench, key: &Value, denied: &[&str]) {
 }
 
 #[tokio::test]
-async fn the_root_loses_what_its_key_denies_and_nothing_else() {
+async fn the_root_user_loses_only_the_actions_that_the_key_policy_denies() {
     let bench = Bench::new().await;
     let default = default_policy(&bench).await;
     let allow = statement("Allow", "kms:DescribeKey");
@@ -101,7 +101,7 @@ async fn the_longest_policy_leaves_its_key_usable() {
 }
 
 #[tokio::test]
-async fn a_key_has_one_policy_and_no_other_name_is_one() {
+async fn policy_names_other_than_default_are_refused() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];
@@ -139,7 +139,7 @@ async fn a_key_has_one_policy_and_no_other_name_is_one() {
 /// AWS gives no reason in this error. `DIFFERENCES` in `lib.rs` lists that as a difference of these
 /// operations.
 #[tokio::test]
-async fn a_malformed_policy_is_refused_with_what_is_wrong() {
+async fn a_malformed_policy_is_refused_with_its_cause() {
     let bench = Bench::new().await;
     let made = bench.call("CreateKey", &json!({})).await.unwrap();
     let key = &made["KeyMetadata"]["KeyId"];

@@ -6,7 +6,7 @@ use crate::workbench::Bench;
 
 /// Only refusals are tested here. The conformance suite tests valid attestation documents.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_recipient_must_be_proven() {
+async fn a_recipient_needs_a_valid_attestation_document() {
     let bench = Bench::new().await;
     let (algorithm, document) = (json!("RSAES_OAEP_SHA_256"), json!("QUJD"));
     let missing = |member: &str| text::required_member(&format!("recipient.{member}"));

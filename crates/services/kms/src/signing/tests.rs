@@ -3,10 +3,10 @@ use strongroom_aws::kms::SigningAlgorithmSpec as Algorithm;
 use strongroom_core::storage::records::KeySpec;
 use strongroom_key_protocol::scheme::SignatureInput;
 
-use super::taken;
+use super::message_form;
 
 #[test]
-fn algorithms_take_these_messages() {
+fn each_algorithm_accepts_only_its_message_types_and_lengths() {
     let any = Some((SignatureInput::Message, None));
     let digest = |length| Some((SignatureInput::Digest, Some(length)));
     for (algorithm, raw, hashed, mu) in [
@@ -41,7 +41,7 @@ fn algorithms_take_these_messages() {
             (ExternalMu, mu),
             (PreHash, pre_hash),
         ] {
-            let found = taken(algorithm, message_type).map(|taken| (taken.input, taken.length));
+            let found = message_form(algorithm, message_type).map(|form| (form.input, form.length));
             assert_eq!(found, expected, "{algorithm:?} {message_type:?}");
         }
     }
@@ -51,8 +51,9 @@ fn algorithms_take_these_messages() {
 fn every_algorithm_of_every_spec_takes_some_message() {
     for spec in KeySpec::ALL {
         for algorithm in spec.signing_algorithms() {
-            let taken = [Raw, Digest, ExternalMu].map(|one| taken(*algorithm, one).is_some());
-            assert!(taken.contains(&true), "{spec:?} {algorithm:?}");
+            let accepted =
+                [Raw, Digest, ExternalMu].map(|one| message_form(*algorithm, one).is_some());
+            assert!(accepted.contains(&true), "{spec:?} {algorithm:?}");
         }
     }
 }

@@ -92,7 +92,7 @@ async fn resume(link: &mut UnixStream) {
 }
 
 #[tokio::test]
-async fn re_encrypt_has_a_turn_in_the_key_process_and_none_at_a_stalled_store() {
+async fn re_encrypt_releases_its_turn_in_the_key_process_while_a_key_store_stalls() {
     let (bench, destination, token) = with_token().await;
     let source = create_key(
         &bench,

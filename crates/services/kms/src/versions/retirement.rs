@@ -19,7 +19,7 @@ use strongroom_core::storage::repository::Repository;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_key_protocol::key::MaterialId;
 
-use super::{governor, number_of};
+use super::{governing_key, number_of};
 
 /// Refuses `material` if it is a retired version of `key`. Errors: KMSInvalidStateException.
 pub(crate) fn require_unretired(
@@ -47,7 +47,7 @@ pub(crate) fn require_unretired(
 
 /// Returns the oldest version that `key` may use. A replica also obeys the minimum of its primary
 /// key, because it has the same materials. An earlier version that was imported as a separate key
-/// also obeys the minimum of its [`governor`].
+/// also obeys the minimum of its [`governing_key`].
 pub(crate) fn minimum(records: &Repository, key: &Key) -> Result<u32, Failure> {
     let mut minimum = own_minimum(key);
     if let Some(regions) = &key.record.multi_region
@@ -60,7 +60,7 @@ pub(crate) fn minimum(records: &Repository, key: &Key) -> Result<u32, Failure> {
     if key_versions::number(key).is_some() {
         let aliases = records.list_key_aliases(&key.name, None, ALIASES_PER_KEY_MAX)?;
         for alias in aliases.records {
-            if let Some((_, named)) = governor(records, key, &alias.name)? {
+            if let Some((_, named)) = governing_key(records, key, &alias.name)? {
                 minimum = minimum.max(own_minimum(&named));
             }
         }
@@ -102,7 +102,7 @@ pub(crate) fn require_primary_first(
 
 /// Refuses to make `replica` the primary key if that would bring back retired versions. Errors:
 /// KMSInvalidStateException.
-pub(crate) fn require_kept_by(replica: &Key, primary: &Key) -> Result<(), Failure> {
+pub(crate) fn require_retirements_kept(replica: &Key, primary: &Key) -> Result<(), Failure> {
     let minimum = own_minimum(primary);
     if own_minimum(replica) >= minimum {
         return Ok(());

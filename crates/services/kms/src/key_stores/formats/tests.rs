@@ -69,7 +69,7 @@ fn a_token_ciphertext_has_fixed_bytes() {
 }
 
 #[test]
-fn whatever_is_read_is_written_back_unchanged() {
+fn every_parsed_ciphertext_encodes_to_the_same_bytes() {
     let blob = proxy_blob();
     let truncated = (0..blob.len()).map(|length| blob[..length].to_vec());
     let changed = (0..blob.len()).flat_map(|index| (0..=u8::MAX).map(move |byte| (index, byte)));
