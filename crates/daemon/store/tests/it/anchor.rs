@@ -168,7 +168,6 @@ fn a_commit_without_a_statement_changes_nothing() {
     each(|engine| {
         must(engine, rows_of_a());
         let before = root(engine);
-        let unanchored = Err(StoreError::Unanchored);
         // Measured, but not anchored.
         assert_eq!(
             commit(engine, [put(b"a", Expect::At(1), b"2")]),
@@ -184,7 +183,7 @@ fn a_commit_without_a_statement_changes_nothing() {
             assert_eq!(engine.get(b"a").unwrap().unwrap().version, 1);
             assert_eq!(engine.scan(b"", None, 9).unwrap().entries.len(), 1);
         }
-        assert_eq!((root(engine), unanchored), (before, commit_nothing(engine)));
+        assert_eq!(root(engine), before);
         anchor.0.lock().unwrap().refusal = None;
         must(engine, [put(b"a", Expect::At(1), b"2")]);
         let notes = anchor.0.lock().unwrap();
@@ -192,10 +191,15 @@ fn a_commit_without_a_statement_changes_nothing() {
     });
 }
 
-/// An engine that was never measured cannot be anchored.
-fn commit_nothing(_: &dyn Engine) -> Result<Outcome, StoreError> {
-    let anchor: Arc<dyn Anchor> = Arc::new(RecordingAnchor::default());
-    Memory::new().attach_anchor(anchor, statement(1)).wait()
+#[test]
+fn an_engine_that_was_never_measured_cannot_be_anchored() {
+    each(|engine| {
+        let attach = || try_attach_anchor(engine, statement(FIRST)).map(drop);
+        assert_eq!(attach(), Err(StoreError::Unanchored));
+        // This measures the engine.
+        assert_eq!(saved_statement(engine), None);
+        assert_eq!(attach(), Ok(()));
+    });
 }
 
 fn fail(reason: &str) -> ! {
