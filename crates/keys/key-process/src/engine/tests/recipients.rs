@@ -7,14 +7,19 @@ use strongroom_crypto::signature::{Curve, EcKeyPair, RsaKeySize};
 use super::every_key::{generate, public};
 use super::*;
 
-/// Decrypts the content key of an EnvelopedData (RFC 5652 §6.1), and checks that the envelope has room for
-/// `plaintext_bytes` of content with its padding (§6.3).
+/// Decrypts the content key of an EnvelopedData (RFC 5652 §6.1), and checks that the content has
+/// the length of `plaintext_bytes` with padding (§6.3).
 fn check_envelope(envelope: &[u8], holder: &RsaDecryptingKey, plaintext_bytes: usize) {
     let padded = plaintext_bytes / 16 * 16 + 16;
     // The content is followed only by the end-of-contents markers of the five elements that enclose it.
     let envelope = envelope.strip_suffix(&[0; 10]).unwrap();
-    let (_, content) = envelope.split_at(envelope.len() - padded);
-    assert_eq!(content.len(), padded);
+    // The content is an OCTET STRING in a [0] of indefinite length. It is shorter than 128 bytes in
+    // these tests, so its length takes one byte.
+    let header = [0xa0, 0x80, 4, u8::try_from(padded).unwrap()];
+    assert_eq!(
+        envelope[..envelope.len() - padded].last_chunk(),
+        Some(&header)
+    );
     let length = holder.size().bytes();
     let key = (0..envelope.len() - length)
         .filter(|at| envelope[*at..].starts_with(&[4, 0x82, 1, 0]))
