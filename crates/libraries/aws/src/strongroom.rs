@@ -5,6 +5,7 @@ mod allow;
 mod dependents;
 pub mod explanation;
 mod keys;
+mod protection;
 mod providers;
 mod replacement;
 mod report;
@@ -14,6 +15,7 @@ mod status;
 pub use allow::*;
 pub use dependents::*;
 pub use keys::*;
+pub use protection::*;
 pub use providers::*;
 pub use replacement::*;
 pub use report::*;
@@ -340,6 +342,21 @@ pub const TARGET_PREFIX: &str = "Strongroom";
 
 /// The operations that are served.
 pub const OPERATIONS: &[OperationModel] = &[
+    OperationModel::new::<ApproveRequestRequest, ApprovalRequestResponse>("ApproveRequest"),
+    OperationModel::new::<NamedApprovalRequest, ApprovalRequestResponse>("DeleteApprovalRequest"),
+    OperationModel::new::<NamedApprovalRequest, GetApprovalRequestResponse>("GetApprovalRequest"),
+    OperationModel::new::<ListApprovalRequestsRequest, ListApprovalRequestsResponse>(
+        "ListApprovalRequests",
+    ),
+    OperationModel::new::<ListApproversRequest, ApproversResponse>("ListApprovers"),
+    OperationModel::new::<ListProtectedResourcesRequest, ListProtectedResourcesResponse>(
+        "ListProtectedResources",
+    ),
+    OperationModel::new::<ClusterProtectionRequest, ProtectionResponse>("ProtectCluster"),
+    OperationModel::new::<KeyProtectionRequest, ProtectionResponse>("ProtectKey"),
+    OperationModel::new::<ClusterProtectionRequest, ProtectionResponse>("UnprotectCluster"),
+    OperationModel::new::<KeyProtectionRequest, ProtectionResponse>("UnprotectKey"),
+    OperationModel::new::<UpdateApproversRequest, ApproversResponse>("UpdateApprovers"),
     OperationModel::new::<ConfirmKeyLossRequest, ConfirmKeyLossResponse>("ConfirmKeyLoss"),
     OperationModel::new::<DescribeClusterStatusRequest, DescribeClusterStatusResponse>(
         "DescribeClusterStatus",

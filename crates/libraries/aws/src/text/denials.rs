@@ -81,3 +81,15 @@ fn denied_blindly(caller_arn: &str, action: &str, resource: &str) -> String {
         "User: {caller_arn} is not authorized to perform: {action} on {resource} because the resource does not exist in this Region, no resource-based policies allow access, or a resource-based policy explicitly denies access"
     )
 }
+
+/// The first words of the denial of a change that lacks the signatures of approvers.
+pub const NEEDS_APPROVAL: &str = "This change needs approval, request ";
+
+/// Strongroom's own: the request `id` has `signed` of the `needed` signatures, and ends at `expires`.
+pub fn needs_approval(id: &str, (signed, needed): (usize, u8), expires: &str) -> String {
+    format!(
+        "{NEEDS_APPROVAL}{id}, which has {signed} of {needed} signatures. Ask the account's \
+         approvers to run `strongroom approve {id}`, and then repeat the same call before \
+         {expires}."
+    )
+}
