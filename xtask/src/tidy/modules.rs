@@ -47,6 +47,7 @@ const CORE: &[&str] = &[
     "identity",
     "unsealed",
     "runner",
+    "protection",
     "call",
     "access",
     "dependents",

@@ -17,6 +17,7 @@ use crate::identity::oidc::WebIdentity;
 use crate::identity::{Caller, Identity};
 use crate::keys::chosen::{Chosen, ChosenAccessKey, ChosenKey};
 use crate::operation::{Answer, Input, Op};
+use crate::protection::{gate, requests};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::managed_keys::service_endpoint;
 use crate::storage::records::decisions::DecisionRecord;
@@ -421,6 +422,11 @@ impl<'c> Call<'c> {
         if self.is_dry_run {
             return guard.await.map(drop);
         }
+        let changes = match gate::examine(self.core, changes)? {
+            (changes, None) => changes,
+            // Boxed, so that this rare path does not enlarge the future of every change.
+            (changes, Some(findings)) => Box::pin(self.use_approval(changes, findings)).await?,
+        };
         let changes = match StoragePriority::of(self.op) {
             StoragePriority::Ordinary => changes,
             StoragePriority::Withdrawal | StoragePriority::Cancellation => changes.using_reserve(),
@@ -441,6 +447,31 @@ impl<'c> Call<'c> {
         scope::note_commit();
         self.trail().committed = true;
         Ok(())
+    }
+
+    /// Returns `changes` together with the end of their approval, which thus allows them only once.
+    /// Errors: AccessDeniedException, which names the request that still lacks signatures.
+    async fn use_approval(
+        &self,
+        changes: Changes,
+        findings: gate::Findings,
+    ) -> Result<Changes, Failure> {
+        let attempt = gate::Attempt {
+            core: self.core,
+            op: self.op,
+            caller: &self.caller,
+            region: &self.region,
+            parameters: self.parameters.get(),
+        };
+        let approval = gate::approval(attempt, findings).await?;
+        let request = &approval.request.record;
+        self.note_additional(requests::ID_MEMBER, request.id.as_str().into());
+        if !approval.is_complete() {
+            return Err(approval.refusal());
+        }
+        let signers = request.signers.iter().map(|name| name.as_str().into());
+        self.note_additional("approvedBy", Value::List(signers.collect()));
+        Ok(approval.consume(changes))
     }
 
     /// Returns whether the audit record has been committed with a change.

@@ -14,6 +14,7 @@ use crate::failure::Failure;
 use crate::harm::{Declaration, Events};
 use crate::held_work::HeldWork;
 use crate::operation::{Op, Service};
+use crate::protection::guard::Guard;
 use crate::request::Run;
 use crate::restriction::Activity;
 use crate::runner::{self, Routine};
@@ -58,6 +59,8 @@ pub struct Definition {
     /// Functions that describe what an operator loses in a table by keeping one of two diverged
     /// histories. A table can have several.
     pub comparisons: &'static [(Table, Compare)],
+    /// Functions that find the writes to a table that need approval if their resource is protected.
+    pub guards: &'static [(Table, Guard)],
     /// The types of the records in `store_tables`, as `records!` lists them.
     pub records: &'static [(&'static str, Reencode)],
     /// The storage priorities of the operations for which [`StoragePriority::of`] cannot derive the
@@ -118,6 +121,7 @@ impl Definition {
             dependents: &[],
             store_tables: &[],
             comparisons: &[],
+            guards: &[],
             records: &[],
             priorities: &[],
             long_reads: &[],
@@ -353,6 +357,12 @@ impl Catalog {
         self.definitions()
             .find(|definition| Some(definition.service.action_prefix) == prefix)
             .map_or(&[], |definition| definition.condition_keys)
+    }
+
+    pub(crate) fn guards(&self) -> impl Iterator<Item = (Table, Guard)> + use<> {
+        self.definitions()
+            .flat_map(|definition| definition.guards)
+            .copied()
     }
 
     pub(crate) fn jobs(&self) -> impl Iterator<Item = &'static Job> + use<> {

@@ -20,6 +20,7 @@ pub mod metrics;
 pub mod nodes;
 pub mod operation;
 pub mod page_tokens;
+pub mod protection;
 pub mod request;
 pub mod restriction;
 pub mod resumption;

@@ -26,6 +26,7 @@ use crate::failure::{Cause, Failure, skip_damage};
 use crate::keys::life_cycle::end_of_window;
 use crate::keys::multi_region;
 use crate::keys::{imports, rotation};
+use crate::protection::Protection;
 use crate::restriction::Activity;
 use crate::runner::{self, Next, Routine};
 use crate::storage::key::{Key, KeyName};
@@ -442,6 +443,10 @@ fn removal(core: &Core, key: &Key) -> Result<Changes, Failure> {
     }
     if let Some(timer) = core.records.timer(&key.name)? {
         changes = changes.delete_timer(&key.name, timer.version);
+    }
+    // A primary key is deleted after all of its replicas, with which it shares its protection.
+    if !key.is_replica() {
+        changes = Protection::of_key(&core.records, &key.name)?.end(changes);
     }
     Ok(changes)
 }

@@ -420,6 +420,12 @@ impl Transaction {
         of_table.filter_map(|(_, _, bytes)| bytes.as_deref())
     }
 
+    /// Returns each write by name, with its precondition and its record, or `None` for a deletion.
+    pub fn writes(&self) -> impl Iterator<Item = (&Name, Expect, Option<&[u8]>)> {
+        let writes = self.writes.iter();
+        writes.map(|(name, expect, bytes)| (name, *expect, bytes.as_deref()))
+    }
+
     /// Returns the names that it deletes.
     pub fn deleted_names(&self) -> Vec<Name> {
         let deletes = self.writes.iter().filter(|(_, _, bytes)| bytes.is_none());

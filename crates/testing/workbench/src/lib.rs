@@ -10,6 +10,7 @@
     reason = "a failure here must fail the test"
 )]
 
+pub mod approvers;
 pub mod causes;
 mod declare;
 pub mod devices;

@@ -15,6 +15,7 @@ pub mod key_stores;
 pub mod lineage;
 mod mfa_devices;
 mod oidc_providers;
+mod protection;
 pub mod restores;
 mod secret_fields;
 mod series;
@@ -52,6 +53,7 @@ pub use oidc_providers::{
     AddedProviderRecord, ConfiguredProvidersRecord, OidcKeySetRecord, OidcProviderRecord,
     ProviderKeys,
 };
+pub use protection::{ApprovalRequestRecord, ApproverRecord, ApproversRecord, ProtectionRecord};
 pub use secret_fields::{SecretBytes, SecretText};
 pub(crate) use series::SeriesRecord;
 pub use series::{
@@ -702,6 +704,9 @@ records!(
     ConfiguredProvidersRecord,
     SpaceSharesRecord,
     AddedProviderRecord,
+    ProtectionRecord,
+    ApproversRecord,
+    ApprovalRequestRecord,
 );
 
 #[cfg(test)]

@@ -653,6 +653,16 @@ impl Repository {
         }
     }
 
+    /// Returns whether a write of `name` would meet its precondition now.
+    pub(crate) fn is_as_expected(&self, name: &Name, expect: Expect) -> Result<bool, Failure> {
+        Ok(self.store.expect_current(name)? == expect)
+    }
+
+    /// Waits until the commits in progress have invalidated the caches.
+    pub(crate) async fn wait_for_commits(&self) {
+        self.changing.settle().await;
+    }
+
     /// Returns a change counter to pass to [`Repository::have_changed_since`].
     pub(crate) fn changes(&self) -> u64 {
         let replicated = self.nodes().map_or(0, |nodes| nodes.replica().index());
@@ -1101,9 +1111,19 @@ impl Changes {
     }
 
     /// Makes the commit conflict unless the record still has this version.
-    pub fn relying_on(mut self, name: Name, version: u64) -> Self {
-        self.transaction = self.transaction.read(name, Expect::At(version));
+    pub fn relying_on(self, name: Name, version: u64) -> Self {
+        self.expecting(name, Expect::At(version))
+    }
+
+    /// As [`Self::relying_on`], also for a record that must still be absent.
+    pub(crate) fn expecting(mut self, name: Name, expect: Expect) -> Self {
+        self.transaction = self.transaction.read(name, expect);
         self
+    }
+
+    /// See [`Transaction::writes`].
+    pub(crate) fn writes(&self) -> impl Iterator<Item = (&Name, Expect, Option<&[u8]>)> {
+        self.transaction.writes()
     }
 
     /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.

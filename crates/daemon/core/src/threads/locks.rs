@@ -7,7 +7,8 @@
 //!
 //! 1. the retry lock of a key, which the request pipeline takes after a conflict;
 //! 2. one lock of the operation's own service;
-//! 3. the permissions lock of an account, which `Authorized::commit` takes shared.
+//! 3. the lock of an account's approval requests, which a commit holds only while it files one;
+//! 4. the permissions lock of an account, which `Authorized::commit` takes shared.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};

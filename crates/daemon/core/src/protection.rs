@@ -1,0 +1,101 @@
+//! Protected keys and HSM clusters, whose destruction needs the signatures of several approvers
+//! (docs/design/protected-keys.md).
+//!
+//! INVARIANT: every commit of a call passes [`gate`]. A timer that begins to destroy something
+//! without such a call must ask [`Protection::of`] itself.
+
+pub mod approvers;
+pub(crate) mod gate;
+pub mod guard;
+mod proposal;
+pub mod requests;
+
+use strongroom_aws::error::KmsException;
+use strongroom_base::UnixMillis;
+use strongroom_base::id::AccountId;
+use strongroom_store::{Expect, Name, ServiceTable, StoreVersion, Table};
+
+use crate::failure::{Failure, refuse_with};
+use crate::storage::key::KeyName;
+use crate::storage::records::ProtectionRecord;
+use crate::storage::repository::{Changes, Repository};
+
+/// Account, ID of a key or HSM cluster -> its protection. Related multi-Region keys share an ID, and
+/// so a row. The row of a cluster outlasts it, and goes on protecting its backups.
+pub const PROTECTIONS: Table = Table::Service(&ServiceTable {
+    number: 244,
+    name: "Protections",
+    holds: None,
+});
+
+/// Whether one resource was protected when its row was read.
+pub struct Protection {
+    account: AccountId,
+    row: Name,
+    expect: Expect,
+    record: Option<ProtectionRecord>,
+}
+
+impl Protection {
+    /// Reads the protection of the key or cluster `id`.
+    pub fn of(records: &Repository, account: AccountId, id: &str) -> Result<Self, Failure> {
+        let row = Name::new(PROTECTIONS, &[account.as_str().as_bytes(), id.as_bytes()]);
+        let (expect, record) = records.read_replaceable(&row)?;
+        Ok(Self {
+            account,
+            row,
+            expect,
+            record,
+        })
+    }
+
+    /// Reads the protection of a key.
+    pub fn of_key(records: &Repository, key: &KeyName) -> Result<Self, Failure> {
+        Self::of(records, key.account, key.id.as_str())
+    }
+
+    /// Returns whether the resource is protected. A damaged row still protects it.
+    pub fn is_on(&self) -> bool {
+        self.expect != Expect::Absent
+    }
+
+    /// Makes `changes` conflict if the protection has begun or ended since it was read.
+    pub fn relied_on_by(&self, changes: Changes) -> Changes {
+        changes.expecting(self.row.clone(), self.expect)
+    }
+
+    /// Returns the changes that protect the resource `arn`, or `None` if it is protected already.
+    ///
+    /// # Errors
+    /// ValidationException before the upgrade is finalized, or if the account has no approvers.
+    pub fn begin(
+        &self,
+        records: &Repository,
+        arn: String,
+        now: UnixMillis,
+    ) -> Result<Option<Changes>, Failure> {
+        if self.record.is_some() {
+            return Ok(None);
+        }
+        let refuse = |text| refuse_with(KmsException::Validation, text);
+        records.require_version(StoreVersion::V5, "Protecting a resource", refuse)?;
+        approvers::require(records, self.account)?;
+        let record = ProtectionRecord {
+            arn,
+            since: now.into(),
+        };
+        Ok(Some(Changes::default().put(
+            self.row.clone(),
+            self.expect,
+            &record,
+        )))
+    }
+
+    /// Adds the end of the protection to `changes`, if there is one.
+    pub fn end(&self, changes: Changes) -> Changes {
+        match self.expect {
+            Expect::At(version) => changes.delete(self.row.clone(), version),
+            Expect::Absent => changes,
+        }
+    }
+}
