@@ -28,6 +28,7 @@ mod deletion;
 mod dependents;
 mod encryption;
 mod grants;
+mod guards;
 mod harms;
 mod health;
 mod held_work;
@@ -40,6 +41,7 @@ mod multi_region;
 mod needs;
 mod paging;
 pub(crate) mod policies;
+pub mod protection;
 mod public_keys;
 pub mod queries;
 mod random;
@@ -78,6 +80,7 @@ pub static DEFINITION: Definition = Definition {
     health: health::findings,
     held_work: |core, work| Box::pin(held_work::review(core, work)),
     dependents: &[dependents::GRANTS, dependents::REPLICAS],
+    guards: guards::GUARDS,
     records: records::ALL,
     needs: needs::NEEDS,
     events: harms::EVENTS,

@@ -2,6 +2,7 @@ mod full_paths;
 mod kv;
 mod logins;
 mod mounts;
+mod protection;
 mod retired_versions;
 mod signing_versions;
 mod soft_deletion;

@@ -1,0 +1,133 @@
+//! ProtectKey and UnprotectKey of Strongroom's own API. `guards` decides what a protection covers.
+
+use strongroom_aws::error::KmsException;
+use strongroom_aws::strongroom::{KeyProtectionRequest, ProtectionResponse};
+use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
+use strongroom_core::access::resolve::Naming;
+use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::keys::multi_region::related;
+use strongroom_core::protection::Protection;
+use strongroom_core::storage::key::{CHANGEABLE, Key};
+use strongroom_core::storage::repository::{Changes, KeyStoreName, Repository};
+
+use crate::queries::KeyStoreQueries;
+use crate::records::Backend;
+
+/// Protects a key together with its related multi-Region keys.
+pub struct ProtectKey;
+
+impl Operation for ProtectKey {
+    type Input = KeyProtectionRequest;
+    type Output = ProtectionResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(input)
+    }
+
+    fn condition_keys<'i>(_: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        keys.one("kms:policyname", "default");
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let (records, key) = (&request.core().records, request.key()?);
+        let (arn, now) = (protected_arn(key), request.env().clock.now());
+        let protection = Protection::of_key(records, &key.name)?;
+        if let Some(mut changes) = protection.begin(records, arn.clone(), now)? {
+            for key in related(records, key)? {
+                require_lasting(&key)?;
+                changes = changes.relying_on_key(&key);
+            }
+            request
+                .commit(require_protected_store(records, key, changes)?)
+                .await?;
+        }
+        Ok(ProtectionResponse { arn: arn.into() })
+    }
+}
+
+/// Ends the protection of a key and its related keys, which needs approval.
+pub struct UnprotectKey;
+
+impl Operation for UnprotectKey {
+    type Input = KeyProtectionRequest;
+    type Output = ProtectionResponse;
+
+    fn targets(input: &Self::Input) -> Vec<Target<'_>> {
+        targets(input)
+    }
+
+    fn condition_keys<'i>(_: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
+        keys.one("kms:policyname", "default");
+    }
+
+    async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
+        let key = request.key()?;
+        let protection = Protection::of_key(&request.core().records, &key.name)?;
+        if protection.is_on() {
+            request.commit(protection.end(Changes::default())).await?;
+        }
+        let arn = protected_arn(key).into();
+        Ok(ProtectionResponse { arn })
+    }
+}
+
+fn targets(input: &KeyProtectionRequest) -> Vec<Target<'_>> {
+    vec![Target::Key {
+        reference: input.key_id.as_str(),
+        naming: Naming::KeyOrAlias,
+    }]
+}
+
+fn protected_arn(key: &Key) -> String {
+    match key.record.multi_region {
+        Some(_) => (key.arn).replacen(&format!(":{}:", key.name.region), ":*:", 1),
+        None => key.arn.clone(),
+    }
+}
+
+/// Refuses a key that a timer would destroy, although nobody has approved that.
+fn require_lasting(key: &Key) -> Result<(), Failure> {
+    let mut materials = key.record.materials.iter();
+    let problem = if !CHANGEABLE.contains(&key.record.state) {
+        "is pending deletion. Cancel that first, with `strongroom key cancel-deletion`."
+    } else if materials.any(|material| material.token.is_some() && material.expires.is_some()) {
+        "has imported material that expires. Import the same material again without an expiry."
+    } else {
+        return Ok(());
+    };
+    let text = format!("{} cannot be protected, because it {problem}", key.arn);
+    Err(refuse_with(KmsException::KmsInvalidState, text))
+}
+
+/// Refuses a key whose material one person could destroy in its custom key store.
+fn require_protected_store(
+    records: &Repository,
+    key: &Key,
+    changes: Changes,
+) -> Result<Changes, Failure> {
+    let Some(link) = &key.record.key_store else {
+        return Ok(changes);
+    };
+    let store = records.key_store(&KeyStoreName::of_key(&key.record, link))?;
+    let store = store.ok_or(Cause::Inconsistent("a key's custom key store is missing"))?;
+    let Backend::Cluster(settings) = &store.record.backend else {
+        let text = format!(
+            "{} cannot be protected, because it depends on a key in a token or an external key \
+             manager, which this server cannot keep from being destroyed. Use the controls of that \
+             system.",
+            key.arn
+        );
+        return Err(refuse_with(KmsException::UnsupportedOperation, text));
+    };
+    let cluster = Protection::of(records, key.name.account, &settings.cluster)?;
+    if !cluster.is_on() {
+        let text = format!(
+            "The material of {} is in an HSM cluster that one person can delete. Protect that \
+             first: `strongroom key protect --cluster {}`.",
+            key.arn, settings.cluster
+        );
+        return Err(refuse_with(KmsException::KmsInvalidState, text));
+    }
+    let changes = changes.relying_on(store.name.store_name(), store.version);
+    Ok(cluster.relied_on_by(changes))
+}
