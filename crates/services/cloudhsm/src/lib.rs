@@ -27,6 +27,7 @@ pub(crate) mod backups;
 pub mod certificates;
 pub(crate) mod clusters;
 pub mod crypto_user;
+mod guards;
 mod harms;
 pub mod health;
 pub mod hsm_hosting;
@@ -36,6 +37,7 @@ mod labels;
 mod pagination;
 pub(crate) mod placement;
 pub(crate) mod policies;
+pub mod protection;
 pub mod queries;
 pub mod quotas;
 pub mod records;
@@ -69,6 +71,7 @@ pub static DEFINITION: Definition = Definition {
     ],
     health: |core, _| hsm_hosting::conditions::findings(core),
     held_work: |core, work| Box::pin(hsm_hosting::review_held_work(core, work)),
+    guards: guards::GUARDS,
     events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
 };

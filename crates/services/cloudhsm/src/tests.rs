@@ -1,3 +1,4 @@
+mod protection;
 mod sharing;
 
 use serde_json::{Value, json};
