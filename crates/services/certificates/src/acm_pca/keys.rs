@@ -10,6 +10,7 @@ use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::keys::life_cycle::end_of_window;
 use strongroom_core::keys::material;
 use strongroom_core::keys::material::private_key_turn;
+use strongroom_core::protection::Protection;
 use strongroom_core::storage::key::{CHANGEABLE, Key, KeyName, wire_state};
 use strongroom_core::storage::records::{
     KeyOrigin, KeyRecord, KeySpec, KeyState, KeyUsage, PolicyKind,
@@ -214,17 +215,23 @@ pub(super) fn release(core: &Core, authority: &AuthorityRecord) -> Result<Change
     }))
 }
 
-/// Schedules the deletion of the key that was generated for `authority`. An adopted key is kept.
+/// Schedules the deletion of the key that was generated for `authority`. An adopted key is kept,
+/// and so is a protected one, because nobody has approved its deletion.
 pub(super) async fn retire(core: &Core, authority: &AuthorityRecord) -> Result<Changes, Failure> {
     let key = core.records.key(&key_name(authority))?;
     let is_generated = authority.key.as_str() == authority.name.id;
     let Some(key) = key.filter(|key| is_generated && CHANGEABLE.contains(&key.record.state)) else {
         return Ok(Changes::default());
     };
+    let protection = Protection::of_key(&core.records, &key.name)?;
+    if protection.is_on() {
+        return Ok(Changes::default());
+    }
     let mut record =
         material::in_state(core, key.record.clone(), KeyState::PendingDeletion).await?;
     record.deletion = Some(end_of_window(core, DELETION_WINDOW_DAYS));
-    core.records.change_key(Changes::default(), &key, &record)
+    let changes = protection.relied_on_by(Changes::default());
+    core.records.change_key(changes, &key, &record)
 }
 
 /// Turns an exception of KMS into InvalidStateException, as for a disabled key.

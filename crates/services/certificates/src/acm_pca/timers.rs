@@ -244,6 +244,7 @@ mod tests {
     use std::sync::atomic::Ordering;
 
     use serde_json::{Value, json};
+    use strongroom_core::storage::key::KeyName;
 
     use super::{SERVICE, round};
     use crate::workbench::Bench;
@@ -256,9 +257,7 @@ mod tests {
         result.map_err(|refusal| refusal.exception.name())
     }
 
-    #[tokio::test]
-    async fn a_full_store_extends_the_restoration_period_by_a_day() {
-        let (mut bench, is_full) = Bench::with_fillable_store().await;
+    async fn new_authority(bench: &Bench) -> Value {
         let input = json!({
             "CertificateAuthorityType": "ROOT",
             "CertificateAuthorityConfiguration": {
@@ -267,8 +266,38 @@ mod tests {
                 "Subject": {"CommonName": "root"},
             },
         });
-        let ca = call(&bench, "CreateCertificateAuthority", input).await;
-        let ca = ca.unwrap();
+        let ca = call(bench, "CreateCertificateAuthority", input).await;
+        ca.unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_deleted_authority_takes_its_key_along_unless_that_is_protected() {
+        for is_protected in [false, true] {
+            let bench = Bench::new().await;
+            let ca = new_authority(&bench).await;
+            let arn = ca["CertificateAuthorityArn"].as_str().unwrap();
+            let id = arn.rsplit('/').next().unwrap();
+            if is_protected {
+                bench.protect(id).await;
+            }
+            let deleted = call(&bench, "DeleteCertificateAuthority", ca.clone()).await;
+            deleted.unwrap();
+            bench.clock.run(DAY * 40);
+            round(&bench.core).await.unwrap();
+            let name = KeyName {
+                account: bench.root().account,
+                region: "us-east-1".parse().unwrap(),
+                id: id.parse().unwrap(),
+            };
+            let key = bench.core.records.key_record(&name).unwrap().unwrap();
+            assert_eq!(key.deletion.is_none(), is_protected);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_full_store_extends_the_restoration_period_by_a_day() {
+        let (mut bench, is_full) = Bench::with_fillable_store().await;
+        let ca = new_authority(&bench).await;
         let deleted = call(&bench, "DeleteCertificateAuthority", ca.clone()).await;
         deleted.unwrap();
         bench.clock.run(DAY * 40);
