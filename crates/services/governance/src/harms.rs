@@ -4,6 +4,7 @@
 use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{Declaration, Description, Events, Subject, quote};
+use strongroom_core::protection::requests::{FILED_EVENT, ID_MEMBER};
 
 pub(crate) const GIVEN: Declaration = Declaration::routine(Reachable, team_change);
 pub(crate) const TAKEN: Declaration = Declaration::routine(Unusable, team_change);
@@ -18,7 +19,12 @@ pub(crate) const LOSS_CONFIRMED: Declaration = Declaration::new(Destroyed, |subj
     ))
 });
 
-/// The commands of the admin socket.
+pub(crate) const PROTECTION_ENDED: Declaration =
+    Declaration::without_harm("protection_changed", ended_protection);
+pub(crate) const APPROVERS_CHANGED: Declaration =
+    Declaration::without_harm("protection_changed", changed_approvers);
+
+/// The commands of the admin socket, and the filing of an approval request.
 pub(crate) const EVENTS: Events = &[
     ("AddIdentityProvider", &[PROVIDER_ADDED]),
     (
@@ -34,11 +40,24 @@ pub(crate) const EVENTS: Events = &[
         "RemoveSlot",
         &[Declaration::named("slot_changed", Unusable, changed_slot)],
     ),
+    (FILED_EVENT, &[APPROVAL_REQUESTED]),
     ("ResetRoot", &[ROOT_RESET]),
     ("ResumeServer", &[RESTORED]),
+    ("SetApprovers", &[APPROVERS_CHANGED]),
     ("SetGuardrail", &[GUARDRAIL_SET]),
 ];
 
+const APPROVAL_REQUESTED: Declaration =
+    Declaration::without_harm("approval_requested", |subject| {
+        let sentence = format!(
+            "{} asks for approval of a change: {}",
+            subject.detail("requestedBy")?,
+            subject.detail("summary")?
+        );
+        let id = subject.detail(ID_MEMBER)?;
+        let next_step = format!("if you expect this change, run `strongroom approve {id}`");
+        Some(Description::advising(sentence, next_step))
+    });
 const RESTORED: Declaration = Declaration::without_harm("restored", restore);
 const ROOT_RESET: Declaration = Declaration::named("administrator_added", Reachable, |_| {
     Some(Description::new(
@@ -89,6 +108,27 @@ fn team_change(subject: &Subject<'_>) -> Option<Description> {
     let names = principals.chain(resources.filter_map(|resource| resource.get("name")?.as_text()));
     (subject.value("dryRun") != Some(&Value::Bool(true)))
         .then(|| Description::of_call(subject).naming(names))
+}
+
+fn ended_protection(subject: &Subject<'_>) -> Option<Description> {
+    let arn = subject.arn();
+    let undo = match subject.parameter("clusterId") {
+        Some(id) => format!("--cluster {} --region {}", quote(id), subject.record.region),
+        None => quote(arn),
+    };
+    subject.is_change().then(|| {
+        Description::new(
+            format!("{arn} is no longer protected. One person can now destroy it."),
+            format!("strongroom key protect {undo}"),
+        )
+    })
+}
+
+fn changed_approvers(subject: &Subject<'_>) -> Option<Description> {
+    let noted = subject.noted("approvers").and_then(Value::as_text);
+    let approvers = noted.or_else(|| subject.response("approvers"))?;
+    let sentence = format!("Changes of the account's protected resources now need {approvers}.");
+    Some(Description::new(sentence, None))
 }
 
 fn changed_slot(subject: &Subject<'_>) -> Option<Description> {

@@ -8,12 +8,17 @@ use strongroom_core::catalog::{Definition, Job, Schedule};
 use strongroom_core::dependents::succession::SUCCESSIONS;
 use strongroom_core::dependents::used_keys;
 use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Service};
+use strongroom_core::protection::PROTECTIONS;
+use strongroom_core::protection::approvers::{APPROVERS, APPROVERS_MAX};
+use strongroom_core::protection::requests::{REQUESTS, REQUESTS_MAX};
 use strongroom_core::request::json;
-use strongroom_core::storage_priority::StoragePriority::Ordinary;
+use strongroom_core::storage_priority::StoragePriority::{Ordinary, Withdrawal};
 use strongroom_core::{harm, table};
 use strongroom_service_certificates::acm_pca::inventory;
+use strongroom_service_cloudhsm::protection::{ProtectCluster, UnprotectCluster};
 use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_disks::dependents as disks;
+use strongroom_service_kms::protection::{ProtectKey, UnprotectKey};
 use strongroom_service_notifications as notifications;
 use strongroom_service_ssm::re_encryption::ReEncryptParameter;
 
@@ -37,6 +42,7 @@ mod list_key_dependents;
 mod needed_keys;
 mod paging;
 mod permissions;
+mod protection;
 mod question;
 pub mod records;
 mod remove_key_dependent;
@@ -66,8 +72,24 @@ pub static DEFINITION: Definition = Definition {
     ],
     // Disks and notifications have no operations, and so no definition of their own.
     dependents: &[disks::DISKS, disks::BINDINGS, clients::CLIENTS],
-    store_tables: &[notifications::records::EVENTS, SUCCESSIONS],
-    priorities: &[("ReEncryptParameter", Ordinary), ("ReplaceKey", Ordinary)],
+    store_tables: &[
+        notifications::records::EVENTS,
+        SUCCESSIONS,
+        PROTECTIONS,
+        APPROVERS,
+        REQUESTS,
+    ],
+    comparisons: protection::COMPARISONS,
+    // A protection takes away the right to destroy, so it is journaled like a revocation.
+    priorities: &[
+        ("ProtectCluster", Withdrawal),
+        ("ProtectKey", Withdrawal),
+        ("UnprotectCluster", Ordinary),
+        ("UnprotectKey", Ordinary),
+        ("ApproveRequest", Ordinary),
+        ("ReEncryptParameter", Ordinary),
+        ("ReplaceKey", Ordinary),
+    ],
     records: notifications::records::ALL,
     events: harms::EVENTS,
     ..Definition::new(&SERVICE, &[OPERATIONS])
@@ -99,24 +121,32 @@ table! {
     "AddGroupMember" json::<allow::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation => [harms::GIVEN];
     "AddPrincipal" json::<allow::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation => [harms::GIVEN];
     "AllowAccess" json::<allow::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation => [harms::GIVEN];
+    "ApproveRequest" json::<protection::requests::ApproveRequest>, Account ["strongroom:ApproveRequest"], Mutation => [];
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
     "ConfirmKeyLoss" json::<confirm_key_loss::ConfirmKeyLoss>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation => [harms::LOSS_CONFIRMED];
+    "DeleteApprovalRequest" json::<protection::requests::DeleteApprovalRequest>, Account ["strongroom:DeleteApprovalRequest"], Mutation => [];
     "DescribeClusterStatus" json::<describe_cluster_status::DescribeClusterStatus>, Account ["strongroom:DescribeClusterStatus"], Read;
     "DescribeDiskListener" json::<describe_disk_listener::DescribeDiskListener>, Account ["strongroom:DescribeDiskListener"], Read;
     "DescribeHealth" json::<describe_health::DescribeHealth>, Account ["strongroom:DescribeHealth"], Read;
     "DescribeOwnAccess" json::<allow::own::DescribeOwnAccess>, Nothing [], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "GetApprovalRequest" json::<protection::requests::GetApprovalRequest>, Account ["strongroom:GetApprovalRequest"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "ListApprovalRequests" json::<protection::requests::ListApprovalRequests>, Account ["strongroom:ListApprovalRequests"], Read;
+    "ListApprovers" json::<protection::approvers::ListApprovers>, Account ["strongroom:ListApprovers"], Read;
     "ListEffectiveAccess" json::<allow::effective::ListEffectiveAccess>, Named(OWNED) ["strongroom:ListEffectiveAccess", "strongroom:ShareAccess"], Read;
     "ListIdentityProviders" json::<list_identity_providers::ListIdentityProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
     "ListOwnNames" json::<allow::own::ListOwnNames>, Nothing [], Read;
     "ListPrincipals" json::<allow::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
+    "ListProtectedResources" json::<protection::ListProtectedResources>, Account ["strongroom:ListProtectedResources"], Read;
     "ListResourceUses" json::<allow::uses::ListResourceUses>, Named(OWNED) ["cloudtrail:LookupEvents", "strongroom:ShareAccess"], Read;
     "ListUnusedAccess" json::<allow::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
+    "ProtectCluster" json::<ProtectCluster>, Named("the cluster") ["cloudhsm:ModifyCluster"], Mutation => [];
+    "ProtectKey" json::<ProtectKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [];
     "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [harm::ROUTINE_REACH];
     "RemoveGroupMember" json::<allow::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
@@ -128,6 +158,9 @@ table! {
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
     "SettleShares" json::<allow::succession::SettleShares>, Named("the user, group or role") ["iam:DeleteUser", "iam:DeleteRole", "iam:RemoveUserFromGroup"], Mutation => [];
+    "UnprotectCluster" json::<UnprotectCluster>, Named("the cluster") ["cloudhsm:ModifyCluster"], Mutation => [harms::PROTECTION_ENDED];
+    "UnprotectKey" json::<UnprotectKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [harms::PROTECTION_ENDED];
+    "UpdateApprovers" json::<protection::approvers::UpdateApprovers>, Account ["strongroom:UpdateApprovers"], Mutation => [harms::APPROVERS_CHANGED];
 }
 
 const OWNED: &str = "the account; or else, for an owner, the resource";
@@ -137,15 +170,20 @@ const OF_TEAMS: &str =
     "AWS has no such operation. See [Give access](../../operations/access.md#api).";
 const OF_REPLACEMENT: &str =
     "AWS has no such operation. See [Replace a key](../../operations/replace-key.md#api).";
+const OF_PROTECTION: &str =
+    "AWS has no such operation. See [Protect keys](../../operations/protected-keys.md#api).";
+
 const DIFFERENCES: &[(&str, &str)] = &[
     ("AddGroupMember", OF_TEAMS),
     ("AddPrincipal", OF_TEAMS),
     ("AllowAccess", OF_TEAMS),
+    ("ApproveRequest", OF_PROTECTION),
     ("CheckPolicy", OF_TEAMS),
     (
         "ConfirmKeyLoss",
         "AWS has no such operation. See [Delete a needed key](../../operations/key-inventory.md#delete-a-needed-key).",
     ),
+    ("DeleteApprovalRequest", OF_PROTECTION),
     (
         "DescribeClusterStatus",
         "AWS has no such operation. See [Web console](../../operations/console.md#check-the-server).",
@@ -161,11 +199,14 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("DescribeOwnAccess", OF_TEAMS),
     ("ExplainAccess", NOT_IN_AWS),
     ("ExplainDenial", NOT_IN_AWS),
+    ("GetApprovalRequest", OF_PROTECTION),
     (
         "GetKeyReport",
         "AWS has no such operation. See [Evidence for auditors](../../operations/auditors.md#api).",
     ),
     ("ListAccess", NOT_IN_AWS),
+    ("ListApprovalRequests", OF_PROTECTION),
+    ("ListApprovers", OF_PROTECTION),
     ("ListEffectiveAccess", OF_TEAMS),
     (
         "ListIdentityProviders",
@@ -181,8 +222,11 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ),
     ("ListOwnNames", OF_TEAMS),
     ("ListPrincipals", OF_TEAMS),
+    ("ListProtectedResources", OF_PROTECTION),
     ("ListResourceUses", OF_TEAMS),
     ("ListUnusedAccess", OF_TEAMS),
+    ("ProtectCluster", OF_PROTECTION),
+    ("ProtectKey", OF_PROTECTION),
     ("ReEncryptParameter", OF_REPLACEMENT),
     ("RemoveGroupMember", OF_TEAMS),
     (
@@ -203,9 +247,22 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "AWS has no such operation. See [Key inventory](../../operations/key-inventory.md#api).",
     ),
     ("SettleShares", OF_TEAMS),
+    ("UnprotectCluster", OF_PROTECTION),
+    ("UnprotectKey", OF_PROTECTION),
+    ("UpdateApprovers", OF_PROTECTION),
 ];
 
 const LIMITS: &[Limit] = &[
+    Limit(
+        "approvers of an account",
+        Most::Count(&APPROVERS_MAX),
+        "ValidationException",
+    ),
+    Limit(
+        "pending approval requests of an account",
+        Most::Count(&REQUESTS_MAX),
+        "An unsigned request is dropped; if all are signed, LimitExceededException",
+    ),
     Limit(
         "values of condition keys in a request",
         Most::Count(&explain::CONTEXT_VALUES_MAX),

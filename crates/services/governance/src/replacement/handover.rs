@@ -8,6 +8,7 @@ use strongroom_base::id::KeyId;
 use strongroom_core::dependents::policies::extend_to_successor;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, refuse_with};
+use strongroom_core::protection::Protection;
 use strongroom_core::request::direct::Request;
 use strongroom_core::restriction::Activity;
 use strongroom_core::storage::key::{Key, KeyName};
@@ -41,7 +42,7 @@ pub(super) async fn advance(
         return Ok(Outcome::Failed);
     }
     if run.is_handed_over() {
-        return Ok(Outcome::Finished);
+        return Ok(protect(run, checked).await?.unwrap_or(Outcome::Finished));
     }
     let name = successor_name(run);
     let access = Access::read(call, former, &name).await?;
@@ -71,9 +72,42 @@ pub(super) async fn advance(
         if outcome != Outcome::Finished {
             return Ok(outcome);
         }
+        if let Some(outcome) = protect(run, checked).await? {
+            return Ok(outcome);
+        }
     }
     run.update(|record| record.has_access = true).await?;
     Ok(Outcome::Finished)
+}
+
+/// Protects the successor of a protected key, and returns the outcome unless the handover can go on.
+///
+/// It follows the copying of the access, which would otherwise need approval, and precedes the
+/// move of any data. The next round compares the keys again, and so finds any change that somebody
+/// made to the successor while it was unprotected.
+async fn protect(run: &mut Replacement<'_>, checked: usize) -> Result<Option<Outcome>, Failure> {
+    let is_protected =
+        |key: &Key| Protection::of_key(&run.call.core.records, &key.name).map(|it| it.is_on());
+    let successor = run.successor.as_ref().map(|(key, _)| key.clone());
+    if !is_protected(&run.former)? || successor.as_deref().map_or(Ok(false), is_protected)? {
+        return Ok(None);
+    }
+    let Some(successor) = successor.filter(|_| !run.is_rehearsal) else {
+        run.add(Type::Step, "Protect the new key, like the former one.");
+        return Ok(None);
+    };
+    let request = Request::new(
+        "strongroom",
+        "ProtectKey",
+        json!({ "KeyId": successor.arn }),
+    );
+    Ok(Some(match request.send(run.call, false).await {
+        Ok(_) => Outcome::Unfinished(checked),
+        Err(failure) => {
+            run.add_failure("the protection of the new key", failure)?;
+            Outcome::Failed
+        }
+    }))
 }
 
 /// Says which replacement this is, because the two keys of one are easily confused.
