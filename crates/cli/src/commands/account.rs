@@ -10,6 +10,7 @@ use strongroom_admin::socket::reply::{Account, AccountAnswer, Accounts};
 use strongroom_admin::socket::{Refusal, request};
 use strongroom_base::input;
 use strongroom_commands::Masking;
+use strongroom_commands::commands::approver::NamedKey;
 use strongroom_server::accounts::parse_user_name;
 
 use crate::operator::Server;
@@ -84,6 +85,25 @@ enum Action {
         #[command(flatten)]
         options: recovery::Options,
     },
+    /// Enrol the first approvers of an account, or replace those who are lost
+    ///
+    /// This replaces all approvers, and ends all pending requests. The approvers can make later
+    /// changes themselves, with `strongroom approver update`.
+    #[command(after_help = crate::help::examples(&[
+        "strongroom account set-approvers 111122223333 alice=alice.pub bob=bob.pub carol=carol.pub --reason first",
+    ]))]
+    SetApprovers {
+        /// The 12-digit account ID
+        account: String,
+        /// At least three people, each with the file of their public key
+        #[arg(value_name = "NAME=FILE", value_parser = NamedKey::parse, required = true)]
+        approvers: Vec<NamedKey>,
+        /// The number of approvers who must sign a request
+        #[arg(long, value_name = "NUMBER", default_value_t = 2)]
+        threshold: u8,
+        #[command(flatten)]
+        options: recovery::Options,
+    },
 }
 
 #[derive(clap::Subcommand)]
@@ -142,6 +162,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
             masking,
         } => recovery::reset_root(options, account, masking),
         Action::RecoverKey { arn, options } => recovery::recover_policy(options, arn),
+        Action::SetApprovers {
+            account,
+            approvers,
+            threshold,
+            options,
+        } => recovery::set_approvers(options, account, approvers, *threshold),
     }
 }
 

@@ -1,7 +1,8 @@
-//! Restores an account's access to itself or to one of its resources, or a resource from a backup.
-//! This bypasses the account's policies, so it needs a passphrase or shares, and every attempt
-//! appears in the account's trail.
+//! Restores an account's access to itself or to one of its resources, or a resource from a backup,
+//! and sets its approvers. This bypasses the account's policies, so it needs a passphrase or shares,
+//! and every attempt appears in the account's trail.
 
+pub mod approvers;
 pub mod deleted;
 pub mod extract;
 mod from_backup;
@@ -62,6 +63,8 @@ pub enum Action {
         /// The resource.
         arn: String,
     },
+    /// Replace all approvers of an account.
+    SetApprovers(approvers::Enrolment),
     /// Bring back a key or secret.
     RecoverFromBackup {
         /// What the operator's command has read from the backup.
@@ -147,6 +150,7 @@ pub(super) async fn run(
             root::audit_record(core, account)?
         }
         Action::RecoverPolicy { arn } => policy::audit_record(core, arn)?,
+        Action::SetApprovers(enrolment) => approvers::audit_record(core, enrolment)?,
         Action::RecoverFromBackup { extract } => from_backup::audit_record(core, extract).await?,
     };
     // Like a revocation, a recovery may use the reserve: the owner may need it to free space.
@@ -178,6 +182,7 @@ pub(super) async fn run(
             Action::DraftRootKey { .. } => root::draft(core, &record.account).await,
             Action::ResetRoot { key, .. } => root::reset(core, &record, key).await,
             Action::RecoverPolicy { arn } => policy::reset(core, &record, arn).await,
+            Action::SetApprovers(enrolment) => approvers::set(core, &record, enrolment).await,
             Action::RecoverFromBackup { extract } => {
                 let audit = audit_success(core, &record, Some(from_backup::response(extract)))?;
                 let notes = from_backup::store(core, extract, audit).await;

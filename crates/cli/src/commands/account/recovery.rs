@@ -1,12 +1,15 @@
-//! `strongroom account reset-root` and `recover-key`, which need a passphrase or shares.
+//! `strongroom account reset-root`, `recover-key` and `set-approvers`, which need a passphrase or
+//! shares.
 
 use std::path::PathBuf;
 
+use strongroom_admin::recovery::approvers::Enrolment;
 use strongroom_admin::recovery::{Action, Reply, Request, parse_reason};
 use strongroom_admin::socket::request;
 use strongroom_audit::cloudtrail::without_controls;
-use strongroom_base::input;
+use strongroom_base::{hex, input};
 use strongroom_commands::Masking;
+use strongroom_commands::commands::approver::NamedKey;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_process::proof::Subject;
 
@@ -83,6 +86,35 @@ pub(super) fn recover_policy(options: &Options, arn: &str) -> Result<(), BoxErro
              the old one is in the account's RecoverPolicy event."
         )
         .into()),
+        Recovery::Done(reply) => report(reply),
+    }
+}
+
+pub(super) fn set_approvers(
+    options: &Options,
+    account: &str,
+    approvers: &[NamedKey],
+    threshold: u8,
+) -> Result<(), BoxError> {
+    let encoded = |one: &NamedKey| (one.name.clone(), hex::encode(one.key.spki()));
+    let request = options.request(Action::SetApprovers(Enrolment {
+        account: account_id(account)?,
+        approvers: approvers.iter().map(encoded).collect(),
+        threshold,
+    }))?;
+    // The holders of the secret vouch for these keys, so they see them first.
+    for NamedKey { name, key } in approvers {
+        output::note(&format!(
+            "{}  {}",
+            key.fingerprint(),
+            without_controls(name.clone())
+        ));
+    }
+    let mut prover = options.ask_secret(&request)?;
+    match options.send(&mut prover, &request)? {
+        Recovery::Uncertain(reason) => {
+            Err(format!("{reason}\n  It is safe to run this command again.").into())
+        }
         Recovery::Done(reply) => report(reply),
     }
 }
