@@ -3,7 +3,7 @@
 mod access_control;
 pub mod alias;
 mod approve;
-mod approver;
+pub mod approver;
 pub mod audit;
 mod ca;
 mod completions;
@@ -169,12 +169,17 @@ pub enum Command {
     Access(access_control::access::Arguments),
     /// Read a request for approval, and sign it
     ///
-    /// The command shows the exact text that you sign, and adds your signature to the file. It needs
-    /// no connection and no credentials. It also signs the token files of AWS's CloudHSM CLI.
-    #[command(after_help = help::examples(&["strongroom approve delete.request"]))]
+    /// The command shows the exact text that you sign. For the ID of a request, which a protected key
+    /// or cluster gives, it sends your signature to the server. For the file of an HSM's request, or
+    /// a token file of AWS's CloudHSM CLI, it adds the signature to the file and needs no connection.
+    #[command(after_help = help::examples(&[
+        "strongroom approve --list",
+        "strongroom approve 7f3a9c01d24e",
+        "strongroom approve delete.request",
+    ]))]
     Approve(approve::Arguments),
-    /// Create the key with which you approve requests
-    #[command(after_help = help::examples(&["strongroom approver new-key"]))]
+    /// Create your key for approvals, and manage an account's approvers
+    #[command(after_help = help::examples(&["strongroom approver new-key", "strongroom approver list"]))]
     Approver(approver::Arguments),
     /// Manage certificate authorities, their certificates and ACME
     #[command(after_help = help::examples(&[

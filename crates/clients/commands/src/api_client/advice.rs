@@ -2,6 +2,7 @@
 
 use std::io::ErrorKind;
 
+use strongroom_aws::text::NEEDS_APPROVAL;
 use strongroom_base::id::Region;
 use strongroom_credentials::remedies::{
     CHECK_CLOCKS, CHECK_PORT, explain_request, is_about_time, is_client_only,
@@ -67,6 +68,10 @@ pub(super) fn explained(
                 error.to_string(),
                 Some(format!("the key is not in {region}; remove --region")),
             )
+        }
+        // The policies allow the call, and the message has the next step.
+        RequestError::Refused { message, .. } if message.contains(NEEDS_APPROVAL) => {
+            (error.to_string(), None)
         }
         // AWS has no such command, and explains nothing.
         RequestError::Refused { code, .. }

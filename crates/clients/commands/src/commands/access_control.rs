@@ -62,7 +62,7 @@ fn duration(text: &str) -> Result<u32, &'static str> {
         .ok_or("expected a duration of up to ten years, such as 30m, 8h or 90d")
 }
 
-fn texts(list: &TextList) -> impl Iterator<Item = &str> + Clone {
+pub(super) fn texts(list: &TextList) -> impl Iterator<Item = &str> + Clone {
     list.0.iter().map(Text::as_str)
 }
 

@@ -2,6 +2,7 @@
 //! request is a [`Pending`], so that all of them are shown, confirmed and signed in the same way.
 
 mod request_file;
+mod stored_request;
 mod token_file;
 
 use std::fs::{self, File};
@@ -12,6 +13,7 @@ use strongroom_approval::FILE_BYTES_MAX;
 use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_base::{FileFault, saved};
 
+use crate::api_client::Api;
 use crate::approver_key::{ApproverKey, KeyFile};
 use crate::confirmation::Confirmation;
 use crate::{BoxError, files, output};
@@ -25,8 +27,15 @@ const CONFIRMATION: Confirmation = Confirmation {
 
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// The file of the request
-    request: PathBuf,
+    /// The ID of the request, or its file
+    #[arg(required_unless_present = "list")]
+    request: Option<PathBuf>,
+    /// List the pending requests of the account instead
+    #[arg(long, conflicts_with_all = ["request", "withdraw", "key", "passphrase_file", "username", "yes"])]
+    list: bool,
+    /// Delete the request with this ID and its signatures instead
+    #[arg(long, conflicts_with_all = ["key", "passphrase_file", "username"])]
+    withdraw: bool,
     #[command(flatten)]
     key: KeyFile,
     /// Your name in the HSM; only for a token file of AWS's CloudHSM CLI
@@ -35,6 +44,8 @@ pub struct Arguments {
     /// Sign without asking
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    api: Api,
 }
 
 /// A request that is well formed, and has not expired.
@@ -47,7 +58,15 @@ trait Pending {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
-    let mut pending = open(arguments)?;
+    let Some(path) = &arguments.request else {
+        return stored_request::list(&arguments.api);
+    };
+    let id = path.to_str().filter(|text| stored_request::is_id(text));
+    if arguments.withdraw {
+        let id = id.ok_or("--withdraw needs the ID of a request; to withdraw a file, delete it")?;
+        return stored_request::withdraw(&arguments.api, id);
+    }
+    let mut pending = open(arguments, path, id)?;
     output::print(&format!("{}\n", pending.text()))?;
     if !arguments.yes {
         CONFIRMATION.require()?;
@@ -57,17 +76,26 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
 }
 
 /// Finds the request that the arguments name.
-fn open(arguments: &Arguments) -> Result<Box<dyn Pending>, BoxError> {
-    let path = &arguments.request;
-    let text = read(path)?;
+fn open(
+    arguments: &Arguments,
+    path: &Path,
+    id: Option<&str>,
+) -> Result<Box<dyn Pending>, BoxError> {
     let username = arguments.username.as_deref();
+    let text = match id {
+        Some(_) => String::new(),
+        None => read(path)?,
+    };
     if text.trim_start().starts_with('{') {
         return Ok(Box::new(token_file::open(path, &text, username)?));
     }
     if username.is_some() {
         return Err("--username is only for token files; this request needs only your key".into());
     }
-    Ok(Box::new(request_file::open(path, &text)?))
+    Ok(match id {
+        Some(id) => Box::new(stored_request::open(&arguments.api, id)?),
+        None => Box::new(request_file::open(path, &text)?),
+    })
 }
 
 fn read(path: &Path) -> Result<String, FileFault> {

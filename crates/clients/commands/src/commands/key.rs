@@ -8,6 +8,7 @@ mod dependents;
 mod import;
 mod list;
 mod material;
+mod protect;
 mod recent_use;
 mod replace;
 mod source;
@@ -72,6 +73,19 @@ enum Action {
     Delete(delete::Arguments),
     /// Cancel the deletion of a key, which stays disabled
     CancelDeletion(Target),
+    /// Make destroying a key, or changing its policy, need approval
+    ///
+    /// The account needs approvers: see `strongroom account set-approvers`. Disabling the key,
+    /// revoking a grant and adding a Deny of its use stay immediate.
+    #[command(after_help = crate::help::examples(&[
+        "strongroom key protect payments",
+        "strongroom key protect --cluster cluster-2a23b4cdefg",
+    ]))]
+    Protect(protect::Arguments),
+    /// End the protection of a key or HSM cluster, which needs approval
+    Unprotect(protect::Arguments),
+    /// List the protected keys and HSM clusters of all Regions
+    ListProtected(Api),
     /// Show what depends on a key, and who calls it
     Dependents(Target),
     /// State that the earlier data of a trail or client no longer needs a key
@@ -140,6 +154,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
             let outcome = "will not be deleted; to use it again, run `strongroom key enable`";
             changes::apply(target, "CancelKeyDeletion", None, outcome)
         }
+        Action::Protect(arguments) => protect::protect(arguments),
+        Action::Unprotect(arguments) => protect::unprotect(arguments),
+        Action::ListProtected(api) => protect::list(api),
         Action::Dependents(target) => dependents::list(target),
         Action::Dismiss(arguments) => dependents::dismiss(arguments),
         Action::Import(arguments) => import::run(arguments),
