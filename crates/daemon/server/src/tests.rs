@@ -19,6 +19,7 @@ mod last_use;
 mod managed_keys;
 mod metrics;
 mod outbox;
+mod protection;
 mod quotas;
 mod recorded;
 mod repository;

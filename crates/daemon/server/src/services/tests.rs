@@ -79,6 +79,8 @@ fn every_row_needs_the_action_of_its_name() {
             // ReplaceKey needs this action, because a caller who can change a key's policy controls
             // the key. Each of its steps needs its own action too.
             (ResourceKind::OwnKey, ["kms:PutKeyPolicy"]) => {}
+            // A protection is a setting of its cluster.
+            (ResourceKind::Named(_), ["cloudhsm:ModifyCluster"]) => {}
             // ReEncryptParameter rewrites versions.
             (ResourceKind::Named(_), ["ssm:PutParameter"]) => {}
             // ListIdentityProviders returns the list of ListOpenIDConnectProviders, and adds the
