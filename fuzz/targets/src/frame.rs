@@ -59,5 +59,5 @@ fn check_body(number: u8, body: &[u8]) {
         GenerateDataKeyPairWithoutPlaintext GenerateCodeSeed Sign Verify GenerateMac VerifyMac DeriveSharedSecret
         Encapsulate Decapsulate SignCheckpoint SignDigest VerifyCode SynchronizeCodes
         VerifyLink MultiplyPoint NewChallenge ChangeSlots VerifyProof OpenSlot CheckSeal
-        RecoverKeys UseDataKey DigestDataKey TransitMac DecryptTransit);
+        RecoverKeys OfferShare MarkSharesTested UseDataKey DigestDataKey TransitMac DecryptTransit);
 }

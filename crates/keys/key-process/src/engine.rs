@@ -100,6 +100,8 @@ struct Opened {
 struct ControlState {
     seal: Option<Arc<Seal>>,
     shares: ShareCollector,
+    /// The shares that custodians have given to test a slot of the open domain.
+    shares_in_test: ShareCollector,
     pending: Option<Pending>,
     /// The public keys of the seal's slots, in order; empty while sealed.
     public_keys: Vec<SlotPublicKey>,
@@ -216,6 +218,8 @@ impl KeyEngine {
             api::VerifyProof::NUMBER => with_root_keys(|| call.run(Self::verify_proof)),
             api::RecoverKeys::NUMBER => with_root_keys(|| call.run(Self::recover_keys)),
             api::OpenSlot::NUMBER => with_root_keys(|| call.run(Self::open_slot)),
+            api::OfferShare::NUMBER => with_root_keys(|| call.run(Self::offer_share)),
+            api::MarkSharesTested::NUMBER => with_root_keys(|| call.run(Self::mark_shares_tested)),
             api::GetStoreKeys::NUMBER => call.run(Self::get_store_keys),
             api::AdvanceAnchor::NUMBER => call.run(Self::advance_anchor),
             api::CheckAnchor::NUMBER => call.run(Self::check_anchor),
@@ -464,6 +468,7 @@ impl KeyEngine {
             domain,
             public_keys,
         } = contents;
+        control.shares_in_test.clear();
         control
             .slot_keys
             .retain(|key| public_keys.contains(&key.public()));

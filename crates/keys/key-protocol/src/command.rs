@@ -462,6 +462,20 @@ commands! {
         /// A current secret and one of that seal, bound to `keys`.
         proof: Proof,
     } -> RecoveredKeys;
+    /// Collects one share of a slot while the domain is open. Enough of them open the slot, as
+    /// OpenSlot does. Any change of the seal discards the collected shares.
+    70 OfferShare<'a> {
+        /// The slot.
+        name: String,
+        /// The share, encrypted as for Unseal.
+        secret: &'a [u8],
+    } -> UnsealProgress;
+    /// Marks a slot as tested if its shares have opened it in this process. The change takes effect
+    /// with Confirm.
+    71 MarkSharesTested {
+        /// The slot.
+        name: String,
+    } -> PendingChange;
 }
 
 /// The state of a store and its anchor, as the service found them.

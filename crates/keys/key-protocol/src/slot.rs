@@ -3,6 +3,8 @@
 use crate::status::SealKind;
 use crate::wire::{Field, Malformed, Reader};
 
+/// The name of the slot with which a seal is created.
+pub const FIRST_SLOT: &str = "initial";
 /// The most slots in one seal.
 pub const SLOTS_MAX: usize = 16;
 /// The longest slot name, in bytes.
@@ -77,7 +79,8 @@ crate::message! {
 /// A change to the slots of a seal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SlotChange {
-    /// Adds a slot. The proof contains its secret, unless the key process generates shares.
+    /// Adds a slot. The proof contains its secret or the encoded list of its shares, unless the key
+    /// process is to generate them.
     Add {
         /// The new slot.
         slot: SlotInfo,

@@ -19,7 +19,7 @@ use super::domain::Domain;
 use method::Method;
 use single::RING_SALT_LENGTH;
 
-pub use method::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN, Plan, Shares};
+pub use method::{PASSPHRASE_LENGTH_MAX, PASSPHRASE_LENGTH_MIN, Plan, Shares, generate_shares};
 pub use slots::{SlotKey, SlotPublicKey};
 pub use unsealing::ShareCollector;
 

@@ -63,6 +63,44 @@ impl KeyEngine {
         Ok(())
     }
 
+    pub(in crate::engine) fn offer_share(
+        &self,
+        command: api::OfferShare<'_>,
+    ) -> Outcome<api::UnsealProgress> {
+        self.open()?;
+        let share = self.open_box(command.secret)?;
+        let mut control = self.control();
+        let seal = control.seal.clone().ok_or(Code::Sealed)?;
+        let (progress, unsealed) =
+            seal.offer_share(&command.name, &share, &mut control.shares_in_test)?;
+        if let Some(unsealed) = unsealed {
+            control.shares_in_test.clear();
+            control.remember(unsealed.key);
+        }
+        Ok(progress)
+    }
+
+    /// This change needs no proof: only enough shares give this process the key of their slot.
+    pub(in crate::engine) fn mark_shares_tested(
+        &self,
+        command: api::MarkSharesTested,
+    ) -> Outcome<api::PendingChange> {
+        self.open()?;
+        let mut control = self.control();
+        if control.pending.is_some() {
+            return Err(Code::ChangePending);
+        }
+        let seal = control.seal.clone().ok_or(Code::Sealed)?;
+        let contents = seal.open_shares_slot(&command.name, &control.slot_keys)?;
+        let pending = Pending {
+            seal: seal.with_tested_slot(&contents, &command.name, &*self.random)?,
+            contents,
+            shares: Vec::new(),
+            first: None,
+        };
+        Ok(control.propose(pending, Vec::new()))
+    }
+
     fn propose_slots(
         &self,
         command: api::ChangeSlots,

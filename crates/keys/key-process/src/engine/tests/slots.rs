@@ -1,5 +1,6 @@
 //! Slot changes as the key process sees them. The tests play both the operator and the service.
 
+mod custodians;
 mod recovery;
 
 use strongroom_base::{Secret, hex};

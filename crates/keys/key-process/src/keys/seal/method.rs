@@ -1,5 +1,7 @@
 //! The kinds of secret that open a slot, and their public parameters.
 
+use std::num::NonZeroU8;
+
 use strongroom_base::{Random, Secret};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::hmac::HmacSha256;
@@ -38,6 +40,13 @@ pub enum Plan {
         threshold: u8,
         /// The number of shares to create.
         shares: u8,
+    },
+    /// Shares from [`generate_shares`], which their creator has stored before the slot exists.
+    GivenShares {
+        /// The number of shares that unsealing needs.
+        threshold: u8,
+        /// All shares, in order.
+        shares: Shares,
     },
     /// A secret, and the same secret sealed by a TPM.
     Tpm(Secret<Vec<u8>>, Vec<u8>),
@@ -94,7 +103,17 @@ impl Method {
                 let method = Self::Passphrase { costs: COSTS, salt };
                 (method, passphrase, Vec::new())
             }
-            Plan::Shares { threshold, shares } => split_secret(domain, threshold, shares, random)?,
+            Plan::Shares { threshold, shares } => {
+                let shares = generate_shares(domain, threshold, shares, random)?;
+                let adopted = adopt_shares(domain, threshold, &shares);
+                let (method, secret) = adopted.ok_or(Code::Malformed)?;
+                (method, secret, shares)
+            }
+            Plan::GivenShares { threshold, shares } => {
+                let adopted = adopt_shares(domain, threshold, &shares);
+                let (method, secret) = adopted.ok_or(Code::Malformed)?;
+                (method, secret, Vec::new())
+            }
             Plan::Tpm(secret, sealed) if fits(&secret, &sealed) => {
                 (Self::Tpm(sealed), secret, Vec::new())
             }
@@ -189,39 +208,71 @@ fn is_hardware_length(sealed: &[u8]) -> bool {
     (1..=HARDWARE_LENGTH_MAX).contains(&sealed.len())
 }
 
-fn split_secret(
+/// Splits a new random secret into `count` shares for a slot of `domain`.
+///
+/// # Errors
+/// [`Code::Malformed`] if the threshold or the count is out of bounds.
+pub fn generate_shares(
     domain: &[u8; 16],
     threshold: u8,
-    shares: u8,
+    count: u8,
     random: &dyn Random,
-) -> Result<(Method, Secret<Vec<u8>>, Shares), Code> {
+) -> Result<Shares, Code> {
     let secret = random_key(random);
     let points =
-        shamir::split(secret.expose(), threshold, shares, random).map_err(|_| Code::Malformed)?;
+        shamir::split(secret.expose(), threshold, count, random).map_err(|_| Code::Malformed)?;
     let [a, b, c, d, ..] = *domain;
-    let texts: Shares = points
-        .iter()
-        .map(|point| {
-            UnsealShare {
-                domain: [a, b, c, d],
-                number: point.x.get(),
-                value: Secret::new(*point.y.expose()),
-            }
-            .to_bytes()
+    let encode = |point: &shamir::Share| {
+        UnsealShare {
+            domain: [a, b, c, d],
+            number: point.x.get(),
+            value: Secret::new(*point.y.expose()),
+        }
+        .to_bytes()
+    };
+    Ok(points.iter().map(encode).collect())
+}
+
+/// Returns the secret that `shares` determine.
+pub(super) fn combine<'s>(
+    threshold: u8,
+    shares: impl Iterator<Item = &'s UnsealShare>,
+) -> Option<Secret<[u8; 32]>> {
+    let points = shares.map(|share| {
+        Some(shamir::Share {
+            x: NonZeroU8::new(share.number)?,
+            y: Secret::new(*share.value.expose()),
         })
-        .collect();
-    let digests = texts
-        .iter()
-        .map(|share| sha256(&[share.expose()]))
-        .collect();
-    Ok((
-        Method::Shares {
-            threshold,
-            digests: List(digests),
-        },
-        secret.expose().to_vec().into(),
-        texts,
-    ))
+    });
+    shamir::combine(threshold, &points.collect::<Option<Vec<_>>>()?).ok()
+}
+
+/// Returns the method and the secret of a slot with `shares`, unless some `threshold` of them would
+/// not open it.
+fn adopt_shares(
+    domain: &[u8; 16],
+    threshold: u8,
+    shares: &Shares,
+) -> Option<(Method, Secret<Vec<u8>>)> {
+    let parse = |(bytes, number): (&Secret<Vec<u8>>, usize)| {
+        let share = UnsealShare::from_bytes(bytes.expose()).ok()?;
+        (usize::from(share.number) == number && domain.starts_with(&share.domain)).then_some(share)
+    };
+    let parsed: Vec<_> = shares.iter().zip(1..).map(parse).collect::<Option<_>>()?;
+    let secret = combine(threshold, parsed.iter())?;
+    // Neighbouring windows have all but one share in common, so with the same secret they lie on
+    // the same polynomial.
+    for window in parsed.windows(usize::from(threshold)) {
+        if !combine(threshold, window.iter())?.matches(secret.expose()) {
+            return None;
+        }
+    }
+    let digests = shares.iter().map(|share| sha256(&[share.expose()]));
+    let method = Method::Shares {
+        threshold,
+        digests: List(digests.collect()),
+    };
+    Some((method, secret.expose().to_vec().into()))
 }
 
 fn hash_passphrase(

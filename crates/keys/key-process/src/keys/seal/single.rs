@@ -5,6 +5,7 @@ use strongroom_base::{Random, Secret};
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_crypto::{aead, kdf};
 use strongroom_key_protocol::Code;
+use strongroom_key_protocol::slot::FIRST_SLOT;
 use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use super::method::{KeyEncryptionKey, Method};
@@ -16,8 +17,6 @@ pub(super) const RING_SALT_LENGTH: usize = 24;
 /// root keys are bound to this number, and the process does not keep the slot's key-encryption key,
 /// which it would need to encrypt them again.
 const ROOT_FORMAT: u16 = 1;
-/// The name of the slot, which this format does not store.
-const SLOT_NAME: &str = "initial";
 
 impl Seal {
     /// Seals a new domain. Returns the seal, the key of its slot, and any shares for operators.
@@ -152,7 +151,8 @@ impl Seal {
 /// to work, because the slots cannot be changed before this slot has opened the seal.
 fn only_slot(method: Method, root_box: Vec<u8>) -> Slot {
     Slot {
-        name: SLOT_NAME.to_owned(),
+        // This format stores no name.
+        name: FIRST_SLOT.to_owned(),
         node: String::new(),
         is_tested: true,
         method,

@@ -10,7 +10,7 @@ use strongroom_crypto::{aead, kdf};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::slot::{NODE_LENGTH_MAX, SLOTS_MAX, SlotInfo, is_valid_name};
 use strongroom_key_protocol::status::SealKind;
-use strongroom_key_protocol::wire::{Field, List, Malformed, Reader};
+use strongroom_key_protocol::wire::{Field, List, Malformed, Reader, decode};
 
 use super::method::{KeyEncryptionKey, Method};
 use super::single::RING_SALT_LENGTH;
@@ -42,7 +42,8 @@ impl SlotKey {
 }
 
 impl Seal {
-    /// Returns the next version with one more slot, and its shares. Updates `contents` to match.
+    /// Returns the next version with one more slot, and any shares that it generated. Updates
+    /// `contents` to match.
     ///
     /// # Errors
     /// [`Code::SlotExists`], [`Code::SlotsFull`], [`Code::SecretInUse`], [`Code::DevelopmentSeal`];
@@ -70,9 +71,16 @@ impl Seal {
                 threshold: info.threshold,
                 shares: info.shares,
             },
+            SealKind::Shares => {
+                let List(shares) = decode(secret.expose()).map_err(|Malformed| Code::Malformed)?;
+                Plan::GivenShares {
+                    threshold: info.threshold,
+                    shares,
+                }
+            }
             SealKind::Tpm => Plan::Tpm(secret, info.hardware.clone()),
             SealKind::Pkcs11 => Plan::Pkcs11(secret, info.hardware.clone()),
-            SealKind::Shares | SealKind::KeyFile => return Err(Code::Malformed),
+            SealKind::KeyFile => return Err(Code::Malformed),
         };
         let (method, kek, shares) = Method::prepare(&self.domain, plan, memory, random)?;
         let slot = Slot {

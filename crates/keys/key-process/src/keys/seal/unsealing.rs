@@ -2,17 +2,15 @@
 //! is tried on each slot that could accept it.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU8;
 
 use strongroom_base::Secret;
 use strongroom_crypto::digest::sha256;
-use strongroom_crypto::shamir;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{UnsealOutcome, UnsealProgress};
 use strongroom_key_protocol::slot::SECRETS_MAX;
 use strongroom_key_protocol::status::SealKind;
 
-use super::method::Method;
+use super::method::{Method, combine};
 use super::{Contents, Format, NoMemory, Seal, Slot, SlotKey, Unsealed, WorkingMemory};
 use crate::share::UnsealShare;
 
@@ -40,13 +38,7 @@ impl ShareCollector {
     }
 
     fn combine(&self, slot: &Slot, threshold: u8) -> Option<Secret<[u8; 32]>> {
-        let points = self.of(slot).map(|share| {
-            Some(shamir::Share {
-                x: NonZeroU8::new(share.number)?,
-                y: Secret::new(*share.value.expose()),
-            })
-        });
-        shamir::combine(threshold, &points.collect::<Option<Vec<_>>>()?).ok()
+        combine(threshold, self.of(slot))
     }
 }
 
@@ -99,6 +91,40 @@ impl Seal {
             true => Code::SecretWrong,
             false => Code::TooFewShares,
         })
+    }
+
+    /// As [`Seal::unseal`], but accepts only a share of the slot `name`.
+    ///
+    /// # Errors
+    /// [`Code::NoSuchSlot`], and [`Code::SealUnreadable`] if the seal was altered.
+    pub fn offer_share(
+        &self,
+        name: &str,
+        share: &Secret<Vec<u8>>,
+        shares: &mut ShareCollector,
+    ) -> Result<(UnsealProgress, Option<Unsealed>), Code> {
+        let slot = self.shares_slot(name)?;
+        self.offer(&[slot], share.expose(), shares, &mut NoMemory)
+    }
+
+    /// Opens the slot `name`, if its shares have yielded one of `keys`.
+    ///
+    /// # Errors
+    /// [`Code::NoSuchSlot`], [`Code::TooFewShares`].
+    pub fn open_shares_slot(&self, name: &str, keys: &[SlotKey]) -> Result<Contents, Code> {
+        let slot = self.shares_slot(name)?;
+        for key in keys {
+            if let Some(contents) = self.open_slot(slot, key)? {
+                return Ok(contents);
+            }
+        }
+        Err(Code::TooFewShares)
+    }
+
+    fn shares_slot(&self, name: &str) -> Result<&Slot, Code> {
+        let mut slots = self.slots.iter();
+        let found = slots.find(|it| it.name == name && it.method.kind() == SealKind::Shares);
+        found.ok_or(Code::NoSuchSlot)
     }
 
     /// Returns the shares given and needed, for the slot that has received the most.
