@@ -15,10 +15,11 @@ use strongroom_core::state::AccountRule;
 use strongroom_core::unsealed::{Core, Settings};
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{ChangeSlots, GetStoreKeys, NewChallenge};
-use strongroom_key_protocol::slot::Challenge;
+use strongroom_key_protocol::slot::{Challenge, FIRST_SLOT};
 use strongroom_store::{Engine, Folder, Sqlite, SqliteOptions};
 use tokio::task::JoinHandle;
 
+use crate::custodians::{self, NewCustodian};
 use crate::slots;
 use strongroom_server::accounts::{self, NewAccount};
 use strongroom_server::server::StartError;
@@ -28,6 +29,8 @@ use strongroom_server::services::CATALOG;
 pub struct Draft {
     /// The unseal shares, in the form operators keep; empty unless the seal is of shares.
     pub shares: Vec<Secret<Vec<u8>>>,
+    /// The custodians of those shares, in the same order; empty if the shares are printed.
+    pub custodians: Vec<NewCustodian>,
     /// The first account.
     pub account: NewAccount,
     domain: NewDomain,
@@ -72,6 +75,7 @@ pub async fn draft(
     let account = NewAccount::draft(env, &connected(&client), account).await;
     Ok(Draft {
         shares,
+        custodians: Vec::new(),
         account: account.map_err(StartError::Records)?,
         domain,
         client,
@@ -109,7 +113,7 @@ impl Draft {
         let core = self.store_account(env, folder, anchor).await?;
         let challenge = self.client.call(&NewChallenge {}).await.map_err(refused)?;
         let command = prove(&challenge).ok_or(CallError::Refused(Code::ProofRefused));
-        let added = slots::commit(&core, folder, &command.map_err(refused)?).await;
+        let added = slots::commit(&core, folder, &command.map_err(refused)?, &[]).await;
         added.map(drop).map_err(StartError::Domain)
     }
 
@@ -148,6 +152,8 @@ impl Draft {
         );
         let initialized = core.records.initialize_version().await;
         initialized.map_err(StartError::Records)?;
+        let assigned = custodians::assign(&core, &[], FIRST_SLOT, &self.custodians).await;
+        assigned.map_err(StartError::Records)?;
         let stored = accounts::store(&core, &self.account).await;
         stored.map_err(StartError::Records)?;
         Ok(core)

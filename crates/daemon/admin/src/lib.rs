@@ -3,6 +3,7 @@
 
 pub mod bootstrap;
 pub mod clock;
+pub mod custodians;
 mod go_back;
 pub mod hsms;
 pub mod key_check;

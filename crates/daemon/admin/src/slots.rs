@@ -14,13 +14,17 @@ use strongroom_core::key_process::CallError;
 use strongroom_core::nodes::{Message, Nodes};
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::Code;
-use strongroom_key_protocol::command::{ChangeSlots, CheckSeal, OpenSlot, SlotsChanged};
+use strongroom_key_protocol::command::{
+    ChangeSlots, CheckSeal, GetStatus, MarkSharesTested, OfferShare, OpenSlot, PendingChange,
+    SlotsChanged, UnsealOutcome, UnsealProgress,
+};
 use strongroom_key_protocol::slot::{SECRETS_MAX, SlotChange, is_valid_name};
 use strongroom_key_protocol::wire::List;
 use strongroom_service_cloudhsm::hsm_hosting::HostContext;
 use strongroom_store::Folder;
 
-use crate::proof::{self, from_hex, to_hex};
+use crate::custodians::{self, NewCustodian};
+use crate::proof::{self, from_hex};
 use crate::refusal::Refusal;
 use strongroom_server::server::Server;
 use strongroom_server::server::health::auto_unseal;
@@ -64,11 +68,6 @@ pub(super) fn register(server: &Server) {
             error => error.to_string(),
         }))
     });
-}
-
-/// Lists the slots, also while the server is sealed.
-pub(super) async fn list(server: &Server) -> Result<String, Refusal> {
-    Ok(to_hex(&server.key_process_status().await?.slots))
 }
 
 /// Returns a sentence for each node whose next start may stay sealed without the slot `name`.
@@ -138,34 +137,113 @@ async fn fetch_secret(server: &Server, name: &str) -> Result<Vec<Vec<u8>>, Refus
     }
 }
 
+/// Gives this node's key process one share of the slot `name`, which enough of them open.
+pub(super) async fn submit_share(
+    server: &Server,
+    name: String,
+    secret: &[u8],
+) -> Result<UnsealProgress, Refusal> {
+    let core = proof::unsealed(server)?;
+    if !is_valid_name(&name) {
+        return Err(Code::Malformed.into());
+    }
+    let command = OfferShare { name, secret };
+    let offered = match core.key_process.call(&command).await {
+        Ok(UnsealProgress {
+            outcome: UnsealOutcome::ShareWrong | UnsealOutcome::SecretWrong,
+            ..
+        }) => Err(CallError::Refused(Code::SecretWrong)),
+        offered => offered,
+    };
+    let error = offered.as_ref().err().copied();
+    let share = offered.as_ref().ok().map(|it| it.share.to_string());
+    let mut details = vec![("slot", command.name.as_str())];
+    details.extend(share.as_deref().map(|share| ("share", share)));
+    let recorded = audit(&core, "SubmitShare", &details, error).await;
+    let progress = offered?;
+    recorded.map_err(Refusal::because)?;
+    Ok(progress)
+}
+
+/// Marks the slot `name` as tested if enough of its shares have reached the leader's key process,
+/// and returns whether it is tested. `secret` is a further share, which another node has received.
+pub(super) async fn finish_test(
+    server: &Server,
+    name: &str,
+    secret: Option<&[u8]>,
+) -> Result<bool, Refusal> {
+    let (_unchanging, _) = server.hold_seal().await.map_err(refusal)?;
+    let core = proof::unsealed(server)?;
+    if let Some(secret) = secret {
+        let name = name.to_owned();
+        core.key_process.call(&OfferShare { name, secret }).await?;
+    }
+    let List(slots) = server.key_process_status().await?.slots;
+    let slot = slots.iter().find(|slot| slot.info.name == name);
+    let slot = slot.ok_or(Code::NoSuchSlot)?;
+    if slot.is_tested || !slot.is_opened {
+        return Ok(slot.is_tested);
+    }
+    let marked = mark_tested(&core, server.folder(), name).await;
+    marked.map(|()| true).map_err(refusal)
+}
+
+async fn mark_tested(core: &Core, folder: &Folder, name: &str) -> Result<(), DomainError> {
+    core.check_room()?;
+    let command = MarkSharesTested {
+        name: name.to_owned(),
+    };
+    let pending = domain::propose(core, || core.key_process.call(&command)).await?;
+    let details = [("change", "TestSlot"), ("slot", name)];
+    publish(core, folder, "TestSlot", &details, name, &pending).await
+}
+
 /// Applies a change, on the leader of a cluster. Returns the encrypted shares of a new slot.
 pub(super) async fn change(
     server: &Server,
     change: &str,
     proof: &str,
+    custodians: &[NewCustodian],
 ) -> Result<Vec<String>, Refusal> {
     let change = from_hex::<SlotChange>(change).filter(|it| is_valid_name(it.name()));
     let (change, proof) = change.zip(from_hex(proof)).ok_or(Code::Malformed)?;
     let is_removal = matches!(change, SlotChange::Remove(_));
-    let applied = apply(server, &ChangeSlots { change, proof }).await;
+    let applied = apply(server, &ChangeSlots { change, proof }, custodians).await?;
     // Until the journal has a removal, the slot's secret opens a standby and a recovered server.
-    if let Some(core) = server.core().filter(|_| is_removal && applied.is_ok()) {
+    if let Some(core) = server.core().filter(|_| is_removal) {
         let copied = core.records.copy_revocation().await;
         copied.map_err(Refusal::failed)?;
     }
-    match applied {
-        Ok(changed) => Ok(changed.shares.0.iter().map(|it| hex::encode(it)).collect()),
-        Err(DomainError::KeyProcess(CallError::Refused(code))) => Err(code.into()),
-        Err(error) => Err(Refusal::Uncertain(format!(
+    Ok(applied.shares.0.iter().map(|it| hex::encode(it)).collect())
+}
+
+fn refusal(error: DomainError) -> Refusal {
+    match error {
+        DomainError::KeyProcess(CallError::Refused(code)) => code.into(),
+        error => Refusal::Uncertain(format!(
             "{error}\n  `strongroom slot list` shows the slots that are in effect"
-        ))),
+        )),
     }
 }
 
-async fn apply(server: &Server, command: &ChangeSlots) -> Result<SlotsChanged, DomainError> {
-    let (_unchanging, _) = server.hold_seal().await?;
-    let core = server.core().ok_or(DomainError::Sealed)?;
-    commit(&core, server.folder(), command).await
+async fn apply(
+    server: &Server,
+    command: &ChangeSlots,
+    new: &[NewCustodian],
+) -> Result<SlotsChanged, Refusal> {
+    let (_unchanging, _) = server.hold_seal().await.map_err(refusal)?;
+    let core = proof::unsealed(server)?;
+    match &command.change {
+        SlotChange::Add { slot, .. } => custodians::check_new(&core, slot, new)?,
+        _ if !new.is_empty() => return Err(Code::Malformed.into()),
+        SlotChange::Remove(name) => {
+            let List(slots) = server.key_process_status().await?.slots;
+            custodians::check_removal(&core, &slots, name)?;
+        }
+        SlotChange::MarkTested(_) => {}
+    }
+    let committed = commit(&core, server.folder(), command, new).await;
+    committed.map_err(refusal)
 }
 
 /// Audits a change and makes it durable. Nothing else may change the seal meanwhile.
@@ -173,6 +251,7 @@ pub(super) async fn commit(
     core: &Core,
     folder: &Folder,
     command: &ChangeSlots,
+    new: &[NewCustodian],
 ) -> Result<SlotsChanged, DomainError> {
     core.check_room()?;
     let operation = match command.change {
@@ -191,17 +270,34 @@ pub(super) async fn commit(
         }
         changed => changed?,
     };
-    let version = changed.pending.version.to_string();
-    details.push(("authorizedBy", &changed.authorized_by));
-    details.push(("sealVersion", &version));
+    if let SlotChange::Add { slot, .. } = &command.change {
+        let List(slots) = core.key_process.call(&GetStatus {}).await?.slots;
+        custodians::assign(core, &slots, &slot.name, new).await?;
+    }
+    let (authority, pending) = (&changed.authorized_by, &changed.pending);
+    publish(core, folder, operation, &details, authority, pending).await?;
+    Ok(changed)
+}
+
+/// Audits the change that the slot `authority` has authorized, and puts it into effect on all nodes.
+async fn publish(
+    core: &Core,
+    folder: &Folder,
+    operation: &str,
+    details: &[(&str, &str)],
+    authority: &str,
+    pending: &PendingChange,
+) -> Result<(), DomainError> {
+    let version = pending.version.to_string();
+    let further = [("authorizedBy", authority), ("sealVersion", &version)];
+    let details = [details, &further[..]].concat();
     // First, so that even a crash leaves no change without a record.
     audit(core, "AuthorizeSlotChange", &details, None).await?;
     if let Some(nodes) = core.nodes() {
-        check_on_all_nodes(nodes, &changed.pending.seal).await?;
+        check_on_all_nodes(nodes, &pending.seal).await?;
     }
     let record = record(core, operation, &details)?;
-    domain::commit_change(core, folder, &changed.pending, &record).await?;
-    Ok(changed)
+    domain::commit_change(core, folder, pending, &record).await
 }
 
 /// The commit that follows refuses if a node is absent.

@@ -139,6 +139,7 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     strongroom_core::identity::access_key_ids::ALL,
     strongroom_core::identity::ended_sessions::ALL,
     strongroom_backup::schedule::RECORDS,
+    records::custodians::ALL,
     records::restores::ALL,
     strongroom_core::usage::credentials::ALL,
     strongroom_core::dependents::used_keys::ALL,

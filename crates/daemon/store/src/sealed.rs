@@ -257,6 +257,8 @@ SpaceShares = 64,
     AuditLogs = 150,
     /// Nothing -> the standbys that have answered calls.
     Standbys = 151,
+    /// Nothing -> the custodians of unseal shares.
+    Custodians = 152,
     /// Cluster id -> the token label of a restored HSM cluster.
     HsmLabels = 200,
     /// Account, ARN of a resource, ARN of a key -> marker that the resource has data under the key.

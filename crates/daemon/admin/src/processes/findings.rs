@@ -8,6 +8,7 @@ use strongroom_service_cloudhsm::queries::HsmQueries;
 use strongroom_store::Table;
 
 use super::{HsmStatus, ProcessStatus, Processes};
+use crate::custodians;
 use strongroom_server::server::Server;
 
 /// The protection that holds in a process that has obtained any secret memory.
@@ -32,7 +33,7 @@ pub(super) fn of(server: &Server, processes: &Processes, status: Option<&Status>
         .flat_map(|hsm| hsm.protections.clone())
         .collect();
     if let Some(status) = status {
-        findings.extend(of_key_process(status));
+        findings.extend(of_key_process(server, status));
         let own = status.protections.0.iter();
         protections.extend(own.map(|protection| (protection.name.clone(), protection.held)));
     }
@@ -40,7 +41,7 @@ pub(super) fn of(server: &Server, processes: &Processes, status: Option<&Status>
     findings
 }
 
-fn of_key_process(status: &Status) -> Vec<Finding> {
+fn of_key_process(server: &Server, status: &Status) -> Vec<Finding> {
     let failed = (status.phase == Phase::Failed).then(|| {
         Condition::KeyProcessDown.found(
             "the key process has failed a self-test",
@@ -50,7 +51,18 @@ fn of_key_process(status: &Status) -> Vec<Finding> {
     let slots = status.slots.0.iter();
     let untested = slots.filter(|slot| !slot.is_tested && !slot.info.kind.is_hardware());
     let untested = untested.map(|slot| {
-        let name = &slot.info.name;
+        let (name, threshold) = (&slot.info.name, slot.info.threshold);
+        let core = server.core();
+        let listed = core.map(|core| custodians::list(&core, &status.slots.0));
+        if custodians::awaits_test(&listed.unwrap_or_default(), slot) {
+            return Condition::SharesUntested.found(
+                format!("the shares of slot {name} have never opened it together"),
+                format!(
+                    "have {threshold} custodians each pipe their decrypted share to `strongroom \
+                     slot test {name}`, or remove the slot"
+                ),
+            );
+        }
         Condition::SlotUntested.found(
             format!("nobody has shown that they hold the secret of slot {name}"),
             format!("run `strongroom slot test {name}`, or remove the slot"),

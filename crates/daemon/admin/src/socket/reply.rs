@@ -13,6 +13,7 @@ use strongroom_server::services::explain::Explanation;
 
 use super::{AnchorAnswer, Refusal, StatusAnswer};
 use crate::clock::ClockStatus;
+use crate::custodians::ListedCustodian;
 use crate::hsms::HsmAnswer;
 use crate::providers::{ListedProvider, SessionsEnded, Trusted};
 use crate::resume::WorkGroup;
@@ -139,6 +140,8 @@ replies! {
     Slots(Slots),
     /// The nodes whose auto-unseal needs a slot.
     SlotDependents(SlotDependents),
+    /// Whether a slot counts as tested.
+    SlotTest(SlotTest),
     /// The change of the slots is in effect.
     SlotsChanged(SlotsChanged),
     /// The result of a recovery.
@@ -384,6 +387,19 @@ pub struct Challenge {
 pub struct Slots {
     /// Their list, encoded by [`crate::proof::to_hex`].
     pub slots: String,
+    /// The ID of the sealed domain, with which every share begins.
+    #[serde(default)]
+    pub domain: [u8; 16],
+    /// The custodians of their shares; empty while the server is sealed.
+    #[serde(default)]
+    pub custodians: Vec<ListedCustodian>,
+}
+
+/// Whether a slot counts as tested.
+#[derive(Serialize, Deserialize)]
+pub struct SlotTest {
+    /// Whether enough of its shares have opened it.
+    pub is_tested: bool,
 }
 
 /// The nodes whose auto-unseal needs a slot.

@@ -16,9 +16,10 @@ use super::reply::{
     Account, Accounts, Answer, AuditGapsAccepted, AuditSegment, BucketId, Challenge,
     ClockConfirmed, Guardrail, HeldWork, HsmBackup, Hsms, Invitation, Keys, Missing,
     NodeConditions, Providers, Recovery, RemovedNode, Reply, Rotated, SealedAll, SlotDependents,
-    Slots, SlotsChanged, UnsealProgress, WentBack,
+    SlotTest, Slots, SlotsChanged, UnsealProgress, WentBack,
 };
 use super::{Adoption, AnchorAnswer, StatusAnswer};
+use crate::custodians::NewCustodian;
 use crate::providers::{NewProvider, SessionsEnded, Trusted};
 use crate::read_only;
 use crate::upgrade::UpgradeStatus;
@@ -311,7 +312,31 @@ requests! {
         pub change: String,
         /// The proof for it, encoded likewise.
         pub proof: String,
+        /// The custodian of each share of a new slot, unless its shares are printed.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        pub custodians: Vec<NewCustodian>,
     } -> SlotsChanged, Leader, seal::change_slots;
+    /// Record that a custodian has decrypted their share.
+    AcknowledgeShare {
+        /// The public key that the share derives.
+        pub verifier: Vec<u8>,
+        /// The result of [`crate::custodians::ShareKey::acknowledge`].
+        pub signature: String,
+    } -> (), Leader, seal::acknowledge_share;
+    /// Give this node's key process one share towards opening a slot.
+    SubmitShare {
+        /// The slot.
+        pub name: String,
+        /// A box as for [`Unseal`].
+        pub sealed: String,
+    } -> UnsealProgress, Here, seal::submit_share;
+    /// After [`SubmitShare`], mark the slot as tested if the leader has received enough shares.
+    FinishSlotTest {
+        /// The slot.
+        pub name: String,
+        /// The same share, in a box to the leader's exchange key.
+        pub sealed: String,
+    } -> SlotTest, Leader, seal::finish_slot_test;
     /// Restore an account's access to itself or to one of its resources.
     Recover {
         /// A [`crate::recovery::Request`] as JSON.

@@ -5,6 +5,7 @@
 
 mod audit_keys;
 mod buckets;
+pub mod custodians;
 pub mod decisions;
 mod denials;
 mod grants;

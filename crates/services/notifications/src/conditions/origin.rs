@@ -56,6 +56,7 @@ const OF_SITE: &[Condition] = &[
     Condition::SecretNearlyFull,
     Condition::SecretReplicaFailed,
     Condition::SecretRotationOverdue,
+    Condition::SharesUntested,
     Condition::SlotUntested,
     Condition::StandbySilent,
     Condition::StoreBehind,

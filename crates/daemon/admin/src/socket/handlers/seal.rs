@@ -7,11 +7,11 @@ use strongroom_server::server::Server;
 
 use super::{Context, Outcome};
 use crate::socket::reply::{
-    Challenge, ClockConfirmed, Hsms, Rotated, SealedAll, SlotDependents, Slots, SlotsChanged,
-    UnsealProgress,
+    Challenge, ClockConfirmed, Hsms, Rotated, SealedAll, SlotDependents, SlotTest, Slots,
+    SlotsChanged, UnsealProgress,
 };
 use crate::socket::{Refusal, request};
-use crate::{clock, hsms, nodes, proof, slots};
+use crate::{clock, custodians, hsms, nodes, proof, slots};
 
 /// Returns `None` if `[seal]` or another operator was faster, and the secret is unused.
 pub(in crate::socket) async fn unseal(
@@ -97,8 +97,47 @@ pub(in crate::socket) async fn list_slots(
     context: &Context<'_>,
     _: request::ListSlots,
 ) -> Outcome<Slots> {
-    let slots = slots::list(context.server).await?;
-    Ok(Slots { slots })
+    let status = context.server.key_process_status().await?;
+    let core = context.server.core();
+    let custodians = core.map(|core| custodians::list(&core, &status.slots.0));
+    Ok(Slots {
+        slots: proof::to_hex(&status.slots),
+        domain: status.domain,
+        custodians: custodians.unwrap_or_default(),
+    })
+}
+
+pub(in crate::socket) async fn acknowledge_share(
+    context: &Context<'_>,
+    request: request::AcknowledgeShare,
+) -> Outcome<()> {
+    let server = context.server;
+    // Slot changes and other custodians write the same record.
+    let (_unchanging, _) = server.hold_seal().await.map_err(Refusal::because)?;
+    let (core, status) = (proof::unsealed(server)?, server.key_process_status().await?);
+    let (verifier, signature) = (&request.verifier, &request.signature);
+    custodians::acknowledge(&core, &status.slots.0, verifier, signature).await
+}
+
+pub(in crate::socket) async fn submit_share(
+    context: &Context<'_>,
+    request: request::SubmitShare,
+) -> Outcome<UnsealProgress> {
+    let secret = decode_secret(&request.sealed)?;
+    let progress = slots::submit_share(context.server, request.name, &secret).await?;
+    Ok(unseal_progress(&progress))
+}
+
+pub(in crate::socket) async fn finish_slot_test(
+    context: &Context<'_>,
+    request: request::FinishSlotTest,
+) -> Outcome<SlotTest> {
+    let (server, secret) = (context.server, decode_secret(&request.sealed)?);
+    // On the custodian's own node, the share would otherwise count towards the next test too.
+    let is_remote = server.nodes().is_some_and(|it| it.id() != context.asking);
+    let secret = is_remote.then_some(secret.as_slice());
+    let is_tested = slots::finish_test(server, &request.name, secret).await?;
+    Ok(SlotTest { is_tested })
 }
 
 pub(in crate::socket) async fn list_slot_dependents(
@@ -120,7 +159,8 @@ pub(in crate::socket) async fn change_slots(
     context: &Context<'_>,
     request: request::ChangeSlots,
 ) -> Outcome<SlotsChanged> {
-    let shares = slots::change(context.server, &request.change, &request.proof).await?;
+    let (change, proof) = (&request.change, &request.proof);
+    let shares = slots::change(context.server, change, proof, &request.custodians).await?;
     Ok(SlotsChanged { shares })
 }
 

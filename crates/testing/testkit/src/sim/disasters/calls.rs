@@ -185,7 +185,11 @@ impl World {
             .prove(&from_hex(&challenge).unwrap(), Subject::Slots(change))
             .unwrap();
         let (change, proof) = (to_hex(change), to_hex(&proof));
-        let changed = self.main().ask(request::ChangeSlots { change, proof });
+        let changed = self.main().ask(request::ChangeSlots {
+            change,
+            proof,
+            custodians: Vec::new(),
+        });
         changed.unwrap().shares
     }
 }

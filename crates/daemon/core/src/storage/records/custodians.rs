@@ -1,0 +1,48 @@
+//! The people to whom unseal shares were encrypted. The seal itself does not name them.
+
+use minicbor::{Decode, Encode};
+use strongroom_store::{Name, Table};
+
+use super::{Millis, records};
+
+/// The custodians of all slots. Only stores of version 5 or later have this record.
+///
+/// INVARIANT: an entry is written before its slot, and dropped before another slot takes that name.
+/// Readers must therefore ignore the entries of slots that the seal does not have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct CustodiansRecord(#[n(0)] pub Vec<CustodianRecord>);
+
+/// The custodian of one share.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct CustodianRecord {
+    /// The name of the slot.
+    #[n(0)]
+    pub slot: String,
+    /// The number of the share, from 1.
+    #[n(1)]
+    pub share: u8,
+    /// The age recipient, abbreviated if it is long.
+    #[n(2)]
+    pub recipient: String,
+    /// The SubjectPublicKeyInfo of the Ed25519 key that the share derives for acknowledgments.
+    #[cbor(n(3), with = "minicbor::bytes")]
+    pub verifier: Vec<u8>,
+    /// The number of acknowledgments. The next one signs it, so that none can be replayed.
+    #[n(4)]
+    pub acknowledgments: u64,
+    /// When the custodian last acknowledged the share.
+    #[n(5)]
+    pub acknowledged: Option<Millis>,
+}
+
+impl CustodiansRecord {
+    /// Returns the name of the only such record.
+    pub fn name() -> Name {
+        Name::new(Table::Custodians, &[])
+    }
+}
+
+records!(CustodiansRecord);
+
+#[cfg(test)]
+mod tests;
