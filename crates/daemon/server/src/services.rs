@@ -11,7 +11,7 @@ pub mod reference;
 mod tagging;
 
 pub use strongroom_service_governance::explain;
-pub use strongroom_service_governance::{HealthSource, StatusSource};
+pub use strongroom_service_governance::{AutoUnsealSource, HealthSource, StatusSource};
 
 /// Every service, in the order of the reference.
 static SERVICES: &[&Definition] = &[

@@ -3,7 +3,7 @@
 //!
 //! The server renders the report, and a client only concatenates its pages. The marker holds all
 //! state, so any node can serve the next page. The report reveals nothing that the caller could not
-//! read with other operations.
+//! read with other operations, except the unseal slots, which only the operator's accounts see.
 
 mod credentials;
 mod csv;
@@ -20,6 +20,7 @@ mod overview;
 mod page;
 mod readers;
 mod roles;
+mod slots;
 mod values;
 
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,8 @@ use super::permissions::may_in_account;
 use listing::After;
 use model::{Scope, Section, Summary};
 use page::Page;
+
+pub use slots::AutoUnsealSource;
 
 pub(super) struct GetKeyReport;
 
@@ -84,6 +87,7 @@ impl Operation for GetKeyReport {
         };
         let next = rest.as_ref().map_or(section.following(), |_| Some(section));
         if next.is_none() {
+            slots::add(call, &mut page).await?;
             page.end();
         }
         let (content, findings, summary) = page.into_parts();

@@ -52,6 +52,7 @@ mod search_keys;
 
 pub use describe_cluster_status::StatusSource;
 pub use describe_health::HealthSource;
+pub use key_report::AutoUnsealSource;
 
 const USED_KEYS_JOB: &str = "the keys that buckets, trails and clients have used";
 

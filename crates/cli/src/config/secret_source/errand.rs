@@ -115,6 +115,10 @@ impl Secrets for ByErrand {
         self.sources().first().is_some()
     }
 
+    fn has_stored_secret(&self) -> bool {
+        self.sources().secret.is_some()
+    }
+
     fn stamp(&self) -> u64 {
         let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         let files = sources.secret.iter().flat_map(|it| it.files(&self.data));

@@ -20,7 +20,7 @@ use strongroom_health::{Condition, Finding};
 use strongroom_workers::BoxFuture;
 
 use super::Server;
-use crate::services::{CATALOG, HealthSource};
+use crate::services::{AutoUnsealSource, CATALOG, HealthSource};
 use audit::SigningWatch;
 use damage::KnownDamage;
 use journal::Journal;
@@ -49,12 +49,17 @@ impl Server {
         accepted.contains(&finding.condition)
     }
 
-    /// Lets the operation DescribeHealth of `core` read the conditions.
+    /// Lets the operation DescribeHealth of `core` read the conditions, and GetKeyReport learn of
+    /// auto-unseal.
     pub(super) fn share_health(&self, core: &Core) {
         let server = self.itself.clone();
         let collect = move |account| Some(server.upgrade()?.health_for(Some(account)));
         core.extensions
             .get_or_insert_with(|| HealthSource(Box::new(collect)));
+        let server = self.itself.clone();
+        let check = move || Some(server.upgrade()?.unsealing.has_stored_secret());
+        core.extensions
+            .get_or_insert_with(|| AutoUnsealSource(Box::new(check)));
     }
 
     /// Collects the findings. If `account` is given, the findings of other accounts may be

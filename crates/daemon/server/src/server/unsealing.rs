@@ -60,6 +60,11 @@ pub trait Secrets: Send + Sync {
         true
     }
 
+    /// Returns whether a source holds a passphrase or shares, as opposed to a device.
+    fn has_stored_secret(&self) -> bool {
+        self.is_configured()
+    }
+
     /// Returns a value that changes with the files of the sources. It reads no secret.
     fn stamp(&self) -> u64 {
         0
@@ -79,6 +84,14 @@ impl Unsealing {
             Self::Automatic(_) => false,
             Self::ByOperators => true,
             Self::Fetched(secrets) => !secrets.is_configured(),
+        }
+    }
+
+    pub(super) fn has_stored_secret(&self) -> bool {
+        match self {
+            Self::Automatic(_) => true,
+            Self::ByOperators => false,
+            Self::Fetched(secrets) => secrets.has_stored_secret(),
         }
     }
 }

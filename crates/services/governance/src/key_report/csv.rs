@@ -4,8 +4,8 @@ use strongroom_base::csv;
 
 use super::findings::Finding;
 use super::model::{
-    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, Summary, UNKNOWN,
-    joined,
+    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, SlotEntry, Summary,
+    UNKNOWN, joined,
 };
 use crate::access::subjects::Access;
 
@@ -104,6 +104,26 @@ impl Format for Csv {
             ),
         ];
         about.row("credential", &cells) + &about.findings(&credential.findings)
+    }
+
+    fn slots(&self, slots: &[SlotEntry]) -> String {
+        let mut rows = String::new();
+        for slot in slots {
+            let name = format!("slot {}", slot.name);
+            let about = About(&name, &name);
+            let cells = [("type", slot.kind), ("detail", &slot.describe())];
+            rows += &about.row("unseal-slot", &cells);
+            for custodian in &slot.custodians {
+                let detail = custodian.describe();
+                let cells = [
+                    ("principal", custodian.recipient.as_str()),
+                    ("detail", &detail),
+                ];
+                rows += &about.row("custodian", &cells);
+            }
+            rows += &about.findings(&slot.findings);
+        }
+        rows
     }
 
     fn end(&self, scope: &Scope, summary: &Summary, gaps: &[Finding]) -> String {

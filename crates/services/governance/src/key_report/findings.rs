@@ -28,6 +28,10 @@ pub(super) const READ_ONLY_READS_VALUES: Kind = kind(
     "medium",
     "Read-only access includes the value",
 );
+pub(super) const NO_SPLIT_KNOWLEDGE: Kind =
+    kind("no-split-knowledge", "medium", "One person can unseal");
+pub(super) const CUSTODY_UNCONFIRMED: Kind =
+    kind("custody-unconfirmed", "medium", "Custody not confirmed");
 pub(super) const ROTATION_OFF: Kind = kind("rotation-off", "medium", "Rotation off");
 pub(super) const ROTATION_OVERDUE: Kind = kind("rotation-overdue", "medium", "Rotation overdue");
 pub(super) const UNUSED_CREDENTIAL: Kind = kind("unused-credential", "medium", "Unused credential");
@@ -36,7 +40,7 @@ pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
 pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
 
 /// All kinds, the most severe first.
-pub(super) const KINDS: [Kind; 15] = [
+pub(super) const KINDS: [Kind; 17] = [
     OPEN_TO_EVERYONE,
     OPEN_ROLE,
     NEEDED_PENDING_DELETION,
@@ -46,6 +50,8 @@ pub(super) const KINDS: [Kind; 15] = [
     OPEN_TO_ACCOUNTS,
     ADMINISTERS_AND_USES,
     READ_ONLY_READS_VALUES,
+    NO_SPLIT_KNOWLEDGE,
+    CUSTODY_UNCONFIRMED,
     ROTATION_OFF,
     ROTATION_OVERDUE,
     UNUSED_CREDENTIAL,
@@ -79,6 +85,8 @@ impl Finding {
             OPEN_TO_ACCOUNTS,
             ADMINISTERS_AND_USES,
             READ_ONLY_READS_VALUES,
+            NO_SPLIT_KNOWLEDGE,
+            CUSTODY_UNCONFIRMED,
             UNDETERMINED,
         ];
         if shared.iter().any(|kind| kind.id == self.kind.id) {

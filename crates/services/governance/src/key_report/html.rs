@@ -9,8 +9,8 @@ use strongroom_aws::xml::escape;
 
 use super::findings::{Finding, KINDS};
 use super::model::{
-    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, Summary, UNKNOWN,
-    joined, short_name, some_names,
+    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, SlotEntry, Summary,
+    UNKNOWN, joined, short_name, some_names,
 };
 use crate::access::subjects::Access;
 
@@ -106,6 +106,19 @@ impl Format for Html {
             "<tr>{cells}<td>{}</td></tr>\n",
             findings(&credential.findings)
         )
+    }
+
+    fn slots(&self, slots: &[SlotEntry]) -> String {
+        let mut section = String::from("</section><section><h2>Unseal slots</h2>\n");
+        for slot in slots {
+            let mut content = findings(&slot.findings);
+            for custodian in &slot.custodians {
+                let text = format!("{}: {}", custodian.recipient, custodian.describe());
+                content += &element("p", &text);
+            }
+            section += &article(&slot.name, &slot.describe(), &content);
+        }
+        section
     }
 
     fn end(&self, _: &Scope, summary: &Summary, gaps: &[Finding]) -> String {

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::findings::Finding;
 use super::model::{
-    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, Summary,
+    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, SlotEntry, Summary,
 };
 
 pub(super) struct Json;
@@ -39,6 +39,12 @@ impl Format for Json {
 
     fn credential(&self, index: usize, credential: &CredentialEntry) -> String {
         element(index, credential)
+    }
+
+    fn slots(&self, slots: &[SlotEntry]) -> String {
+        let entries = slots.iter().enumerate();
+        let entries: String = entries.map(|(index, slot)| element(index, slot)).collect();
+        format!("\n],\n\"unseal_slots\":[{entries}")
     }
 
     fn end(&self, _: &Scope, summary: &Summary, gaps: &[Finding]) -> String {

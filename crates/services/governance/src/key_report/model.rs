@@ -23,7 +23,8 @@ pub(super) const NOTES: [&str; 9] = [
      after another, so changes during the export can be missing.",
     "It lists KMS keys, secrets, SecureString parameters and KMIP spaces, but not the keys of HSM \
      users. It does not show who can issue certificates, unlock disks, or use a replica in \
-     another Region.",
+     another Region. Unseal slots appear only for the accounts in the server's status_accounts, \
+     and auto-unseal only for the node that answers.",
     "Access means permission, whatever the state of the key. Conditional access depends on the \
      request, or on policies that the report cannot read.",
     "A user or role includes its sessions and federated users, whose session policies can allow \
@@ -55,6 +56,10 @@ pub(super) trait Format: Sync {
         String::new()
     }
     fn resource(&self, _: Section, _index: usize, _: &ResourceEntry) -> String {
+        String::new()
+    }
+    /// Ends the last section, and renders the unseal slots as another.
+    fn slots(&self, _: &[SlotEntry]) -> String {
         String::new()
     }
     fn end(&self, scope: &Scope, summary: &Summary, gaps: &[Finding]) -> String;
@@ -143,6 +148,27 @@ pub(super) struct CredentialEntry {
     pub created: String,
     pub last_used: Option<String>,
     pub findings: Vec<Finding>,
+}
+
+/// A way to unseal the server.
+#[derive(Serialize)]
+pub(super) struct SlotEntry {
+    pub name: String,
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    /// The number of shares that open it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub threshold: Option<u8>,
+    pub custodians: Vec<CustodianEntry>,
+    pub findings: Vec<Finding>,
+}
+
+#[derive(Serialize)]
+pub(super) struct CustodianEntry {
+    pub share: u8,
+    pub recipient: String,
+    /// The time of the last acknowledgment, or `None` if there was none.
+    pub acknowledged: Option<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -323,6 +349,24 @@ impl CredentialEntry {
             self.id.as_deref().unwrap_or(self.kind),
             short_name(&self.principal)
         )
+    }
+}
+
+impl SlotEntry {
+    pub(super) fn describe(&self) -> String {
+        match self.threshold {
+            Some(threshold) => format!("{threshold} shares together"),
+            None => self.kind.to_owned(),
+        }
+    }
+}
+
+impl CustodianEntry {
+    pub(super) fn describe(&self) -> String {
+        match &self.acknowledged {
+            Some(time) => format!("share {}, acknowledged at {time}", self.share),
+            None => format!("share {}, not acknowledged", self.share),
+        }
     }
 }
 

@@ -14,7 +14,9 @@ use super::csv::Csv;
 use super::findings::Finding;
 use super::html::{Executive, Html};
 use super::json::Json;
-use super::model::{CredentialEntry, Format, KeyEntry, ResourceEntry, Scope, Section, Summary};
+use super::model::{
+    CredentialEntry, Format, KeyEntry, ResourceEntry, Scope, Section, SlotEntry, Summary,
+};
 use super::overview;
 use crate::permissions::may;
 
@@ -162,6 +164,15 @@ impl<'p> Page<'p> {
             );
         }
         self.entries_left -= 1;
+    }
+
+    pub(super) fn add_slots(&mut self, slots: &[SlotEntry]) {
+        self.content
+            .extend(self.format.map(|format| format.slots(slots)));
+        for slot in slots {
+            let name = format!("slot {}", slot.name);
+            self.add_findings(&name, &name, &slot.findings);
+        }
     }
 
     pub(super) fn end(&mut self) {

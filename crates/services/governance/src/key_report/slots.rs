@@ -1,0 +1,88 @@
+//! The ways to unseal the server, their custodians, and which of them one person can use alone.
+//!
+//! They concern the whole server, and any tenant can give itself any permission. Only the accounts
+//! that the operator lists in `status_accounts` therefore see them.
+
+use strongroom_aws::time::iso8601;
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::storage::records::custodians::{CustodianRecord, CustodiansRecord};
+use strongroom_key_protocol::command::GetStatus;
+use strongroom_key_protocol::slot::SlotStatus;
+use strongroom_key_protocol::status::SealKind;
+
+use super::findings::{CUSTODY_UNCONFIRMED, NO_SPLIT_KNOWLEDGE};
+use super::model::{CustodianEntry, SlotEntry};
+use super::page::Page;
+
+/// Returns whether `[seal]` names a stored passphrase or shares, or `None` once the server is gone.
+pub struct AutoUnsealSource(pub Box<dyn Fn() -> Option<bool> + Send + Sync>);
+
+/// Adds all slots to `page`, if the caller may see them.
+pub(super) async fn add(call: &Call<'_>, page: &mut Page<'_>) -> Result<(), Failure> {
+    let core = &call.core;
+    if !core.settings.status_accounts.contains(&call.caller.account)
+        || !page.may_list(call, "Unseal slots", "iam:GetCredentialReport", "*")?
+    {
+        return Ok(());
+    }
+    let name = CustodiansRecord::name();
+    let (_, custodians) = core.records.read_replaceable::<CustodiansRecord>(&name)?;
+    let custodians = custodians.unwrap_or_default().0;
+    let slots = core.key_process.call(&GetStatus {}).await?.slots.0;
+    let mut entries = Vec::from_iter(slots.iter().map(|slot| describe(slot, &custodians)));
+    let absent = || AutoUnsealSource(Box::new(|| None));
+    let has_stored_secret = (core.extensions.get_or_insert_with(absent).0)();
+    if has_stored_secret.ok_or(Cause::Invariant("a call has no server"))? {
+        entries.push(SlotEntry {
+            name: "[seal]".to_owned(),
+            kind: "auto-unseal",
+            threshold: None,
+            custodians: Vec::new(),
+            findings: vec![NO_SPLIT_KNOWLEDGE.with(
+                "The server's configuration names a stored passphrase or shares, which it uses \
+                 without their holders.",
+            )],
+        });
+    }
+    page.add_slots(&entries);
+    Ok(())
+}
+
+fn describe(slot: &SlotStatus, all: &[CustodianRecord]) -> SlotEntry {
+    let info = &slot.info;
+    let own = all.iter().filter(|custodian| custodian.slot == info.name);
+    let custodians = Vec::from_iter(own.map(|custodian| CustodianEntry {
+        share: custodian.share,
+        recipient: custodian.recipient.clone(),
+        acknowledged: custodian.acknowledged.map(|time| iso8601(time.into())),
+    }));
+    let weakness = match info.kind {
+        SealKind::Passphrase => Some("One person who knows this passphrase can unseal the server."),
+        SealKind::KeyFile => Some("Whoever reads this key file can unseal the server."),
+        SealKind::Tpm | SealKind::Pkcs11 => {
+            Some("This device unseals the server by itself, or with one person's PIN.")
+        }
+        SealKind::Shares if custodians.is_empty() => {
+            Some("No custodians are recorded, so one person may have seen all shares.")
+        }
+        SealKind::Shares => None,
+    };
+    let mut findings = Vec::from_iter(weakness.map(|text| NO_SPLIT_KNOWLEDGE.with(text)));
+    if !slot.is_tested && !custodians.is_empty() {
+        findings.push(CUSTODY_UNCONFIRMED.with("Its shares have never opened it together."));
+    }
+    let silent = custodians.iter().filter(|it| it.acknowledged.is_none());
+    let silent = silent.map(|it| it.recipient.clone()).collect();
+    findings.extend(CUSTODY_UNCONFIRMED.naming("Not acknowledged by", silent));
+    SlotEntry {
+        name: info.name.clone(),
+        kind: info.kind.name(),
+        threshold: (info.kind == SealKind::Shares).then_some(info.threshold),
+        custodians,
+        findings,
+    }
+}
+
+#[cfg(test)]
+mod tests;
