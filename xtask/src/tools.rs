@@ -139,6 +139,7 @@ pub(crate) const FOR_HARDWARE: &[Tool] = &[
     OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,
 ];
 pub(crate) const FOR_UNATTENDED: &[Tool] = &[
+    tool(&["age", "--version"], "age", "age"),
     tool(&["tinyproxy", "-v"], "tinyproxy-bin", "tinyproxy"),
     NSS_WRAPPER,
     HAPROXY,

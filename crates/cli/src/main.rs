@@ -6,6 +6,7 @@ mod certificate_files;
 mod commands;
 mod config;
 mod console;
+mod custodians;
 mod data_folder;
 mod ephemeral;
 mod findings;
@@ -96,12 +97,13 @@ enum Command {
     /// Set up a production server with TLS and an administrator
     ///
     /// Writes a configuration, a certificate, a data folder and admin.env. On a terminal it asks
-    /// questions, unless you pass --secret-file or --shares. It overwrites nothing, and you can
-    /// repeat an interrupted run.
+    /// questions, unless you pass --secret-file, --shares or --share-to. It overwrites nothing, and
+    /// you can repeat an interrupted run.
     #[command(after_help = help::examples(&[
         "strongroom setup --name kms.example.com",
         "strongroom setup --folder kms --name kms.example.com --secret-file passphrase",
         "strongroom setup --name kms.example.com --shares 5 --threshold 3 --tpm",
+        "strongroom setup --name kms.example.com --threshold 2 --share-to alice.pub --share-to bob.pub --share-to carol.pub",
     ]))]
     Setup(Box<commands::setup::Arguments>),
     /// Create a production data folder, its seal and a first account
@@ -153,6 +155,7 @@ enum Command {
         "strongroom slot add second --passphrase --config strongroom.toml",
         "strongroom slot test second --config strongroom.toml",
         "strongroom slot remove initial --config strongroom.toml",
+        "strongroom slot add officers --threshold 2 --share-to alice.pub --share-to bob.pub --share-to carol.pub --config strongroom.toml",
         "strongroom slot add tpm --tpm --pcrs 7 --config strongroom.toml",
     ]))]
     Slot(commands::slot::Arguments),

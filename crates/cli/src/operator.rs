@@ -115,7 +115,7 @@ impl Server {
 
     /// The slots of the server's seal.
     pub(crate) fn slots(&self) -> Result<Vec<SlotStatus>, BoxError> {
-        let Slots { slots } = self.ask(request::ListSlots {})?;
+        let Slots { slots, .. } = self.ask(request::ListSlots {})?;
         let List(slots) = from_hex(&slots).ok_or_else(unexpected)?;
         Ok(slots)
     }

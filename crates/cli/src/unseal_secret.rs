@@ -17,6 +17,10 @@ use crate::BoxError;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const NOT_A_SHARE: &str =
     "invalid share: it is mistyped or truncated, or is a passphrase where shares are needed";
+/// The first line of a share's file.
+const AGE_ARMOR: &str = "-----BEGIN AGE ENCRYPTED FILE-----";
+const STILL_ENCRYPTED: &str = "this share is still encrypted; its custodian must run \
+     `age --decrypt --identity KEY SHARE`, and pipe the output to this command with --secret-file -";
 
 /// What unseals a domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +70,9 @@ impl Kind {
         text: &str,
         file: Option<&Path>,
     ) -> Result<Vec<Secret<Vec<u8>>>, BoxError> {
+        if text.trim_start().starts_with(AGE_ARMOR) {
+            return Err(STILL_ENCRYPTED.into());
+        }
         match self.of_text(text) {
             Self::Passphrase | Self::Either => Ok(passphrase_candidates(text)),
             Self::Shares => match (shares::parse(text), file) {

@@ -7,19 +7,22 @@ mod unattended;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
+use clap::ArgGroup;
 use strongroom_admin::bootstrap::{self, Draft, NotStored};
 use strongroom_base::id::AccountId;
 use strongroom_base::{Env, Secret, input};
 use strongroom_commands::Masking;
-use strongroom_core::domain::{self, NewSeal};
+use strongroom_core::domain::{self, NewSeal, SEAL_FILE};
 use strongroom_core::key_process::Program;
 use strongroom_core::key_process::anchor::ANCHOR_FILE;
+use strongroom_key_protocol::slot::FIRST_SLOT;
 use strongroom_store::{Folder, Kind, Sqlite, SqliteOptions};
 use strongroom_store_etcd::Location;
 
 use super::recover;
 use crate::config::Config;
 use crate::config::cluster::Destination;
+use crate::custodians::{Custodians, ShareFiles};
 use crate::owner::Owner;
 use crate::share_texts::{hide_shares, share_text, shares_text};
 use crate::{
@@ -27,23 +30,30 @@ use crate::{
 };
 
 #[derive(clap::Args)]
+#[command(group(ArgGroup::new("split").args(["shares", "share_to"])))]
 pub(crate) struct Arguments {
     /// The configuration file
     #[arg(long, value_name = "FILE", default_value = package::default_config())]
     #[arg(required = package::default_config().is_none())]
     config: PathBuf,
-    /// Seal with this many shares instead of a passphrase
+    /// Seal with this many shares instead of a passphrase, and print them all
     #[arg(long, value_name = "N", requires = "threshold", value_parser = clap::value_parser!(u8).range(2..=16))]
     shares: Option<u8>,
+    /// Encrypt a share to this age recipient, or to the one in this file; repeat it for each custodian
+    #[arg(long, value_name = "RECIPIENT", requires = "threshold")]
+    share_to: Vec<String>,
+    /// Write the encrypted shares into this folder [default: the working directory]
+    #[arg(long, value_name = "DIR", requires = "share_to", conflicts_with_all = ["shares", "passphrase_file"])]
+    share_folder: Option<PathBuf>,
     /// The number of shares required to unseal
-    #[arg(long, value_name = "M", requires = "shares", value_parser = clap::value_parser!(u8).range(2..=16))]
+    #[arg(long, value_name = "M", requires = "split", value_parser = clap::value_parser!(u8).range(2..=16))]
     threshold: Option<u8>,
     /// Read the passphrase from this file instead of prompting
     #[arg(
         long,
         value_name = "FILE",
         alias = "secret-file",
-        conflicts_with = "shares"
+        conflicts_with_all = ["shares", "share_to"]
     )]
     passphrase_file: Option<PathBuf>,
     /// The 12-digit ID of the first account; random by default
@@ -60,6 +70,14 @@ pub(crate) struct Arguments {
     json: bool,
     #[command(flatten)]
     masking: Masking,
+}
+
+/// Where the secrets of a new server go.
+#[derive(Clone, Copy)]
+struct Output<'o> {
+    arguments: &'o Arguments,
+    /// Takes the shares, which are then not printed.
+    files: Option<&'o ShareFiles<'o>>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
@@ -85,6 +103,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         );
     }
     data_folder::check_new(&config)?;
+    let custodians = Custodians::parse(FIRST_SLOT, &arguments.share_to, arguments.threshold)?;
+    let share_folder = arguments.share_folder.as_deref().unwrap_or(Path::new("."));
     // The server reports a target that cannot be used.
     if let Some(Ok(target)) = config
         .backup
@@ -96,14 +116,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     if let Some(store) = &arguments.store {
         server::block_on(Destination::check(config.cluster.as_ref(), store))?;
     }
-    let passphrase = match arguments.shares {
+    let count = custodians
+        .as_ref()
+        .map(Custodians::count)
+        .or(arguments.shares);
+    let passphrase = match count {
         None => Some(terminal::new_passphrase(
             "Passphrase that will unseal the server",
             arguments.passphrase_file.as_deref(),
         )?),
         Some(_) => None,
     };
-    let seal = match (&passphrase, arguments.shares, arguments.threshold) {
+    let seal = match (&passphrase, count, arguments.threshold) {
         (Some(passphrase), _, _) => NewSeal::Passphrase(passphrase),
         (None, Some(count), Some(threshold)) if threshold <= count => {
             NewSeal::Shares { threshold, count }
@@ -118,7 +142,21 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         );
     }
     let owner = Owner::of_new(&config.data);
-    owner.run(|| server::block_on(make(&config, &env, &seal, account, arguments)))?;
+    let files = custodians
+        .as_ref()
+        .map(|it| ShareFiles::create(it, share_folder));
+    let files = files.transpose()?;
+    let destination = Output {
+        arguments,
+        files: files.as_ref(),
+    };
+    let made = owner.run(|| server::block_on(make(&config, &env, &seal, account, destination)));
+    made.inspect_err(|_| {
+        // After some failures the seal is stored, and needs its shares.
+        if let (Some(files), Ok(false)) = (&files, config.data.join(SEAL_FILE).try_exists()) {
+            files.discard();
+        }
+    })?;
     if let Some(store) = &arguments.store {
         let shared = owner.run(|| server::block_on(share(&config, &env, store)));
         shared.map_err(|error| {
@@ -133,11 +171,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         return Ok(());
     }
     let next = |name| operator::command(name, &arguments.config);
+    let unsealing = match &custodians {
+        Some(custodians) => custodians.first_steps(&arguments.config),
+        None => next("unseal"),
+    };
     Ok(output::print(&format!(
-        "\nCreated {}. Keep a copy of hsm.seal separate from the data. Next, run:\n{}\n{}\n",
+        "\nCreated {}. Keep a copy of hsm.seal separate from the data. Next, run:\n{}\n{unsealing}\n",
         config.data.display(),
-        next("serve"),
-        next("unseal")
+        next("serve")
     ))?)
 }
 
@@ -156,7 +197,7 @@ async fn make(
     env: &Env,
     seal: &NewSeal<'_>,
     account: AccountId,
-    arguments: &Arguments,
+    destination: Output<'_>,
 ) -> Result<(), BoxError> {
     let data = &config.data;
     // What cannot be looked at cannot be opened either, which says why.
@@ -173,7 +214,7 @@ async fn make(
         seal,
         &anchor,
         account,
-        arguments,
+        destination,
     )
     .await;
     if made.is_err() {
@@ -194,14 +235,17 @@ async fn fill(
     seal: &NewSeal<'_>,
     anchor: &Path,
     account: AccountId,
-    arguments: &Arguments,
+    destination: Output<'_>,
 ) -> Result<(), BoxError> {
     let data = folder.path().display();
     if domain::exists(folder)? {
         return Err(format!("{data} is already initialized; choose another folder").into());
     }
-    let draft = bootstrap::draft(env, program, seal, anchor, account).await?;
-    show(arguments, &draft).inspect_err(|_| {
+    let mut draft = bootstrap::draft(env, program, seal, anchor, account).await?;
+    if let Some(files) = destination.files {
+        draft.custodians = files.fill(&std::mem::take(&mut draft.shares))?;
+    }
+    show(destination, &draft).inspect_err(|_| {
         output::note(&format!(
             "strongroom: {data} was not created; any secrets shown are invalid"
         ));
@@ -230,10 +274,10 @@ fn account(arguments: &Arguments, env: &Env) -> Result<AccountId, BoxError> {
 }
 
 /// Prints the secrets of a new server.
-fn show(arguments: &Arguments, draft: &Draft) -> Result<(), BoxError> {
+fn show(Output { arguments, files }: Output<'_>, draft: &Draft) -> Result<(), BoxError> {
     let text = match arguments.json {
-        true => secrets_json(draft)?,
-        false => secrets(draft)?,
+        true => secrets_json(draft, files)?,
+        false => secrets(draft, files)?,
     };
     hide_shares(&arguments.masking, &draft.shares)?;
     let secret = draft.account.secret_access_key.expose();
@@ -242,10 +286,11 @@ fn show(arguments: &Arguments, draft: &Draft) -> Result<(), BoxError> {
 }
 
 /// What is shown this once.
-fn secrets(draft: &Draft) -> Result<Secret<String>, BoxError> {
+fn secrets(draft: &Draft, files: Option<&ShareFiles<'_>>) -> Result<Secret<String>, BoxError> {
     let mut secrets = shares_text(&draft.shares)?;
     let text = secrets.expose_mut();
-    if !draft.shares.is_empty() {
+    text.extend(files.map(|files| files.custodians.handover(files.path)));
+    if !text.is_empty() {
         text.push('\n');
     }
     let account = &draft.account;
@@ -261,17 +306,24 @@ fn secrets(draft: &Draft) -> Result<Secret<String>, BoxError> {
     Ok(secrets)
 }
 
-fn secrets_json(draft: &Draft) -> Result<Secret<String>, BoxError> {
+fn secrets_json(draft: &Draft, files: Option<&ShareFiles<'_>>) -> Result<Secret<String>, BoxError> {
     let shares: Vec<_> = draft
         .shares
         .iter()
         .map(share_text)
         .collect::<Result<_, _>>()?;
-    let secrets = serde_json::json!({
+    let mut secrets = serde_json::json!({
         "Shares": shares.iter().map(Secret::expose).collect::<Vec<_>>(),
         "Account": draft.account.id.as_str(),
         "AccessKeyId": draft.account.access_key_id,
         "SecretAccessKey": draft.account.secret_access_key.expose(),
     });
+    if let (Some(files), Some(members)) = (files, secrets.as_object_mut()) {
+        let listed = files.custodians.files().map(|(name, recipient)| {
+            let file = files.path.join(name).display().to_string();
+            serde_json::json!({"File": file, "Recipient": recipient})
+        });
+        members.insert("ShareFiles".to_owned(), listed.collect());
+    }
     Ok(Secret::new(format!("{secrets:#}\n")))
 }

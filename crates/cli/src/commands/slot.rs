@@ -1,11 +1,13 @@
 //! `strongroom slot`: the passphrases, shares and devices that unseal a server.
 
 mod add;
+mod custodian;
 mod list;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
+use strongroom_admin::custodians::NewCustodian;
 use strongroom_admin::proof::to_hex;
 use strongroom_admin::socket::{Refusal, StatusAnswer, request};
 use strongroom_base::Secret;
@@ -38,7 +40,8 @@ enum Action {
     Add(add::Arguments),
     /// Check that a slot unseals the server; in a cluster, run this on each node
     ///
-    /// A passphrase or set of shares can replace another only after this test.
+    /// A passphrase or set of shares can replace another only after this test. Custodians run it one
+    /// after another, each with their own share.
     Test {
         #[command(flatten)]
         server: Server,
@@ -48,6 +51,16 @@ enum Action {
         /// Read this slot's passphrase, shares or PIN from a file (- for standard input) instead
         /// of prompting
         #[arg(long, value_name = "FILE", alias = "new-secret-file")]
+        secret_file: Option<PathBuf>,
+    },
+    /// Record that you have decrypted your share, and accept the duties of its custodian
+    ///
+    /// Pipe the output of `age --decrypt` to this command. The share does not leave it.
+    Acknowledge {
+        #[command(flatten)]
+        server: Server,
+        /// Read the decrypted share from this file (- for standard input) instead of prompting
+        #[arg(long, value_name = "FILE")]
         secret_file: Option<PathBuf>,
     },
     /// Remove a slot, so that its secret no longer unseals the server
@@ -88,6 +101,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
             name,
             secret_file,
         } => test(server, name, secret_file.as_deref()),
+        Action::Acknowledge {
+            server,
+            secret_file,
+        } => {
+            open_server(server)?;
+            custodian::acknowledge(server, secret_file.as_deref())
+        }
         Action::Remove(removal) => remove(removal),
         Action::List(arguments) => list::run(arguments),
     }
@@ -133,6 +153,10 @@ fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), BoxError
     let (status, slots) = open_server(server)?;
     let slot = find(&slots, name)?;
     let key = exchange_key(&status)?;
+    let custodians = server.ask(request::ListSlots {})?.custodians;
+    if custodians.iter().any(|custodian| custodian.slot == name) {
+        return custodian::test(server, &key, slot, file);
+    }
     let open = |secrets: &[Secret<Vec<u8>>]| {
         let secrets: Result<_, _> = secrets.iter().map(|it| boxed(&key, it)).collect();
         let (name, secrets) = (name.to_owned(), secrets?);
@@ -148,6 +172,7 @@ fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), BoxError
                 server,
                 &mut prover,
                 &SlotChange::MarkTested(name.to_owned()),
+                &[],
             )?;
         }
     } else if file.is_some() || Stored::of(&slot.info)?.needs_pin() {
@@ -166,7 +191,12 @@ fn remove(removal: &Removal) -> Result<(), BoxError> {
     let source = server.unseal_sources()?.secret;
     refuse_if_needed(removal, &slots, slot)?;
     let mut prover = Prover::ask(server, &slots, removal.secret_file.as_deref())?;
-    apply(server, &mut prover, &SlotChange::Remove(name.to_owned()))?;
+    apply(
+        server,
+        &mut prover,
+        &SlotChange::Remove(name.to_owned()),
+        &[],
+    )?;
     if let Some((key, _)) = SlotKey::split(&slot.hardware) {
         if key.exists(&data) {
             key.discard(&data);
@@ -276,12 +306,15 @@ fn apply(
     server: &Server,
     prover: &mut Prover,
     change: &SlotChange,
+    custodians: &[NewCustodian],
 ) -> Result<Vec<String>, BoxError> {
     let outcome = prover.prove(server, Subject::Slots(change), |proof| {
         let change = to_hex(change);
-        let outcome = server
-            .connect()?
-            .try_ask(request::ChangeSlots { change, proof });
+        let outcome = server.connect()?.try_ask(request::ChangeSlots {
+            change,
+            proof,
+            custodians: custodians.to_vec(),
+        });
         Ok(outcome.unwrap_or_else(|error| {
             Err(Refusal::Uncertain(format!(
                 "{error}; the change may have taken effect, so check `{}`",

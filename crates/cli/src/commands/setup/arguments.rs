@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use clap::value_parser;
+use clap::{ArgGroup, value_parser};
 use strongroom_base::id::AccountId;
 use strongroom_commands::Masking;
 use strongroom_tpm::Pcrs;
@@ -12,6 +12,7 @@ use crate::input;
 use crate::local_ca::parse_name;
 
 #[derive(clap::Args)]
+#[command(group(ArgGroup::new("split").args(["shares", "share_to"])))]
 pub(crate) struct Arguments {
     /// The folder for the configuration and, without the package, the data [default:
     /// /etc/strongroom if the package is installed]
@@ -50,16 +51,19 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE", requires = "webhook")]
     pub(super) webhook_token_file: Option<PathBuf>,
     /// Read the passphrase from this file (- for standard input) instead of prompting
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["shares", "threshold"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["shares", "share_to", "threshold"])]
     pub(super) secret_file: Option<PathBuf>,
-    /// Seal with this many shares instead of a passphrase
+    /// Seal with this many shares instead of a passphrase, and print them all
     #[arg(long, value_name = "N", requires = "threshold", value_parser = value_parser!(u8).range(2..=16))]
     pub(super) shares: Option<u8>,
+    /// Encrypt a share to this age recipient, or to the one in this file; repeat it for each custodian
+    #[arg(long, value_name = "RECIPIENT", requires = "threshold")]
+    pub(super) share_to: Vec<String>,
     /// The number of shares required to unseal
-    #[arg(long, value_name = "M", requires = "shares", value_parser = value_parser!(u8).range(2..=16))]
+    #[arg(long, value_name = "M", requires = "split", value_parser = value_parser!(u8).range(2..=16))]
     pub(super) threshold: Option<u8>,
     /// Unseal at each start with a copy of the passphrase; whoever reads the disk can use every key
-    #[arg(long, conflicts_with_all = ["shares", "threshold", "tpm", "pcrs", "tpm_device"])]
+    #[arg(long, conflicts_with_all = ["shares", "share_to", "threshold", "tpm", "pcrs", "tpm_device"])]
     pub(super) auto_unseal: bool,
     /// Unseal at each start with this machine's TPM 2.0
     #[arg(long)]

@@ -169,7 +169,7 @@ impl Plan {
             metrics,
             backups,
             creates_certificate,
-            has_shares: arguments.shares.is_some(),
+            has_shares: arguments.threshold.is_some(),
             auto_unseal: arguments.auto_unseal,
             tpm: arguments.tpm.then_some(device),
             webhook: arguments

@@ -17,7 +17,7 @@ const SECURE_BOOT: &str = "7";
 
 /// A command that names its secret comes from a script, even if it runs on a terminal.
 pub(super) fn are_wanted(arguments: &Arguments) -> bool {
-    io::stdin().is_terminal() && arguments.secret_file.is_none() && arguments.shares.is_none()
+    io::stdin().is_terminal() && arguments.secret_file.is_none() && arguments.threshold.is_none()
 }
 
 pub(super) fn folder() -> Result<PathBuf, BoxError> {

@@ -210,7 +210,8 @@ impl Staging {
         sync(&self.folder)
     }
 
-    fn require_free(&self, name: &str) -> Result<(), BoxError> {
+    /// Fails if the folder has a file `name`.
+    pub(super) fn require_free(&self, name: &str) -> Result<(), BoxError> {
         require_free(&self.folder.join(name))
     }
 

@@ -19,6 +19,7 @@ use strongroom_store::{Folder, Kind};
 use strongroom_tpm::{Pcrs, Policy};
 
 use crate::config::secret_source::hardware::{SlotSecret, seal_and_warn};
+use crate::custodians::{Custodians, EncryptedShare};
 use crate::share_texts::{hide_shares, shares_text};
 use crate::{BoxError, output};
 
@@ -26,9 +27,10 @@ pub(super) const ADMINISTRATOR: &str = "admin";
 const TPM_SLOT: &str = "tpm";
 
 /// What people unseal the server with.
-pub(super) enum Seal {
+pub(super) enum Seal<'c> {
     Passphrase(Secret<String>),
     Shares { threshold: u8, count: u8 },
+    Custodians(&'c Custodians),
 }
 
 /// A random secret, and that secret as the TPM has encrypted it.
@@ -79,14 +81,14 @@ impl TpmSlot {
     }
 }
 
-/// Creates the data folder at `path`, and prints its shares if it has any.
+/// Creates the data folder at `path`, and prints its shares, or returns those of custodians.
 pub(super) async fn create(
     path: &Path,
-    seal: &Seal,
+    seal: &Seal<'_>,
     tpm: Option<&TpmSlot>,
     id: AccountId,
     masking: &Masking,
-) -> Result<Account, BoxError> {
+) -> Result<(Account, Vec<EncryptedShare>), BoxError> {
     let env = Env::system();
     let folder = Folder::create(path, Kind::Server);
     let folder = folder.map_err(|error| format!("{}: {error}", path.display()))?;
@@ -97,14 +99,25 @@ pub(super) async fn create(
             threshold: *threshold,
             count: *count,
         },
+        Seal::Custodians(custodians) => NewSeal::Shares {
+            threshold: custodians.threshold(),
+            count: custodians.count(),
+        },
     };
     let mut draft = bootstrap::draft(&env, &Program::itself(), &new_seal, &anchor, id).await?;
     draft.account.administrator = Some(ADMINISTRATOR.to_owned());
+    let encrypted = match seal {
+        Seal::Custodians(custodians) => custodians.encrypt(&std::mem::take(&mut draft.shares))?,
+        Seal::Passphrase(_) | Seal::Shares { .. } => Vec::new(),
+    };
+    draft.custodians = encrypted.iter().map(|it| it.custodian.clone()).collect();
     if let Some(tpm) = tpm {
         let copy = |bytes: &[u8]| Secret::new(bytes.to_vec());
         let current = match seal {
             Seal::Passphrase(passphrase) => vec![copy(passphrase.expose().as_bytes())],
-            Seal::Shares { .. } => draft.shares.iter().map(|it| copy(it.expose())).collect(),
+            Seal::Shares { .. } | Seal::Custodians(_) => {
+                draft.shares.iter().map(|it| copy(it.expose())).collect()
+            }
         };
         let add = |challenge: &Challenge| tpm.command(current, challenge);
         draft.store_with_slot(&env, &folder, &anchor, add).await?;
@@ -114,9 +127,10 @@ pub(super) async fn create(
     }
     hide_shares(masking, &draft.shares)?;
     output::show_once(shares_text(&draft.shares)?.expose())?;
-    Ok(Account {
+    let account = Account {
         id,
         access_key_id: draft.account.access_key_id.clone(),
         secret_access_key: Secret::new(draft.account.secret_access_key.expose().clone()),
-    })
+    };
+    Ok((account, encrypted))
 }

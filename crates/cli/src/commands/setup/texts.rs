@@ -14,6 +14,7 @@ use super::plan::{
 use super::store::{ADMINISTRATOR, Account};
 use crate::admin_env::{ADMIN_FILE, CONFIG_FILE};
 use crate::config::secret_source::UNSEAL_FILE;
+use crate::custodians::Custodians;
 use crate::local_ca::CA_KEY_FILE;
 use crate::operator::{command, quoted};
 use crate::settings_file::{Ca, SettingsFile};
@@ -109,7 +110,7 @@ pub(super) fn admin_env(plan: &Plan, account: &Account, has_ca: bool) -> Secret<
     Secret::new(title + settings.script().expose())
 }
 
-pub(super) fn summary(plan: &Plan, account: &Account) -> String {
+pub(super) fn summary(plan: &Plan, account: &Account, custodians: Option<&Custodians>) -> String {
     let file = |name: &str| quoted(&plan.layout.folder.join(name));
     let mut lines = vec![
         format!("\nCreated {}.", file(CONFIG_FILE)),
@@ -163,12 +164,13 @@ pub(super) fn summary(plan: &Plan, account: &Account) -> String {
             "\nWarning: root can read the server's keys in memory: {cause}."
         ));
     }
-    lines.extend(next_steps(plan));
+    lines.extend(custodians.map(|it| format!("\n{}", it.handover(&plan.layout.folder).trim_end())));
+    lines.extend(next_steps(plan, custodians));
     lines.push(format!(". {}\n", file(ADMIN_FILE)));
     lines.join("\n")
 }
 
-fn next_steps(plan: &Plan) -> Vec<String> {
+fn next_steps(plan: &Plan, custodians: Option<&Custodians>) -> Vec<String> {
     let (layout, mut lines) = (&plan.layout, Vec::new());
     let config = layout.folder.join(CONFIG_FILE);
     if layout.is_packaged {
@@ -199,7 +201,10 @@ fn next_steps(plan: &Plan) -> Vec<String> {
         });
         lines.push(command("serve", &config));
     }
-    if !plan.auto_unseal && plan.tpm.is_none() {
+    if let Some(custodians) = custodians {
+        lines.push(custodians.first_steps(&config));
+        lines.push("\nFinally, run:".to_owned());
+    } else if !plan.auto_unseal && plan.tpm.is_none() {
         lines.push(command("unseal", &config));
     }
     lines.extend(

@@ -4,19 +4,23 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::ArgGroup;
+use strongroom_admin::socket::request;
 use strongroom_base::{Env, Secret, hex};
 use strongroom_commands::Masking;
 use strongroom_crypto::exchange::Recipient;
+use strongroom_key_process::keys::seal::generate_shares;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::PURPOSE_SHARE;
-use strongroom_key_protocol::slot::{SLOTS_MAX, SlotChange, SlotInfo};
+use strongroom_key_protocol::slot::{SLOTS_MAX, SlotChange, SlotInfo, SlotStatus};
 use strongroom_key_protocol::status::SealKind;
+use strongroom_key_protocol::wire::{self, List};
 use strongroom_tpm::Pcrs;
 
 use super::{Uncertain, apply, open_server, parse_name};
 use crate::config::secret_source::hardware::{Hardware, SlotSecret};
 use crate::config::secret_source::slot_key::SlotKey;
 use crate::config::{self, Config};
+use crate::custodians::{Custodians, ShareFiles, with_share};
 use crate::operator::{Server, unexpected};
 use crate::output::{self, Standard};
 use crate::owner::Owner;
@@ -26,7 +30,7 @@ use crate::unseal_secret::{is_fragile, shares};
 use crate::{BoxError, terminal};
 
 #[derive(clap::Args)]
-#[command(group(ArgGroup::new("kind").required(true).args(["passphrase", "shares", "tpm", "pkcs11"])))]
+#[command(group(ArgGroup::new("kind").required(true).args(["passphrase", "shares", "share_to", "tpm", "pkcs11"])))]
 pub(super) struct Arguments {
     #[command(flatten)]
     server: Server,
@@ -39,6 +43,12 @@ pub(super) struct Arguments {
     /// Unseal with this many new shares, which are printed once
     #[arg(long, value_name = "N", requires = "threshold", value_parser = clap::value_parser!(u8).range(2..=16))]
     shares: Option<u8>,
+    /// Encrypt a share to this age recipient, or to the one in this file; repeat it for each custodian
+    #[arg(long, value_name = "RECIPIENT", requires = "threshold")]
+    share_to: Vec<String>,
+    /// Write the encrypted shares into this folder [default: the working directory]
+    #[arg(long, value_name = "DIR", requires = "share_to", conflicts_with_all = ["passphrase", "shares", "tpm", "pkcs11"])]
+    share_folder: Option<PathBuf>,
     /// The number of shares required to unseal
     #[arg(long, value_name = "M", conflicts_with_all = ["passphrase", "tpm", "pkcs11"], value_parser = clap::value_parser!(u8).range(2..=16))]
     threshold: Option<u8>,
@@ -46,13 +56,13 @@ pub(super) struct Arguments {
     #[arg(long)]
     tpm: bool,
     /// Bind the TPM slot to the present values of these PCRs, such as 7 or 0,2,7
-    #[arg(long, value_name = "LIST", conflicts_with_all = ["passphrase", "shares", "pkcs11"])]
+    #[arg(long, value_name = "LIST", conflicts_with_all = ["passphrase", "shares", "share_to", "pkcs11"])]
     pcrs: Option<Pcrs>,
     /// Unseal with this key of the token at the socket in [seal.pkcs11]; it is generated if absent
     #[arg(long, value_name = "URI")]
     pkcs11: Option<String>,
     /// Require a PIN besides the TPM or token, so that only `strongroom unseal --slot` uses the slot
-    #[arg(long, conflicts_with_all = ["passphrase", "shares"])]
+    #[arg(long, conflicts_with_all = ["passphrase", "shares", "share_to"])]
     ask_pin: bool,
     /// Read a current passphrase or shares from this file (- for standard input) instead of prompting
     #[arg(long, value_name = "FILE")]
@@ -67,6 +77,7 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     arguments.check()?;
     let Arguments { server, name, .. } = arguments;
+    let custodians = Custodians::parse(name, &arguments.share_to, arguments.threshold)?;
     let (status, slots) = open_server(server)?;
     // The key process checks both too, but only after a token may have generated a key.
     if slots.iter().any(|slot| slot.info.name == *name) {
@@ -74,6 +85,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     }
     if slots.len() >= SLOTS_MAX {
         return Err(Code::SlotsFull.to_string().into());
+    }
+    if let Some(custodians) = &custodians {
+        return add_for_custodians(arguments, &slots, custodians);
     }
     let hardware = server.unseal_sources()?.hardware;
     let key_owner = arguments.key_file_owner()?;
@@ -110,7 +124,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         slot,
         recipient: recipient.public(),
     };
-    let shares = apply(server, &mut prover, &change).inspect_err(discard_key)?;
+    let shares = apply(server, &mut prover, &change, &[]).inspect_err(discard_key)?;
     show_shares(&recipient, &shares, &arguments.masking).inspect_err(|_| {
         let remove = server.command(&format!("slot remove {name}"));
         output::note(&format!(
@@ -136,6 +150,51 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     Ok(writeln!(Standard, "Next, run: {test}")?)
 }
 
+/// Generates the shares in this process, so that their files are durable before the slot is.
+fn add_for_custodians(
+    arguments: &Arguments,
+    slots: &[SlotStatus],
+    custodians: &Custodians,
+) -> Result<(), BoxError> {
+    let Arguments { server, name, .. } = arguments;
+    let folder = arguments.share_folder.as_deref().unwrap_or(Path::new("."));
+    ShareFiles::check(custodians, folder)?;
+    let mut prover = Prover::ask(server, slots, arguments.secret_file.as_deref())?;
+    let domain = server.ask(request::ListSlots {})?.domain;
+    let (threshold, count) = (custodians.threshold(), custodians.count());
+    let shares = generate_shares(&domain, threshold, count, &*Env::system().random);
+    let shares = List(shares.map_err(|code| code.to_string())?);
+    prover.set_new_secret(Secret::new(wire::encode(&shares)).expose());
+    let change = SlotChange::Add {
+        slot: SlotInfo {
+            name: name.clone(),
+            kind: SealKind::Shares,
+            threshold,
+            shares: count,
+            hardware: Vec::new(),
+            node: String::new(),
+        },
+        recipient: Recipient::generate().public(),
+    };
+    let files = ShareFiles::create(custodians, folder)?;
+    let filled = files.fill(&shares.0);
+    let added = filled.and_then(|new| apply(server, &mut prover, &change, &new));
+    added.inspect_err(|error| match error.is::<Uncertain>() {
+        true => output::note(&format!(
+            "strongroom: keep the share files in {}, unless slot {name} does not exist",
+            folder.display()
+        )),
+        false => files.discard(),
+    })?;
+    Ok(writeln!(
+        Standard,
+        "Added slot {name}. {}\nEvery custodian runs:\n{}\n\n{threshold} of them then each run:\n{}",
+        custodians.handover(folder),
+        with_share(&server.command("slot acknowledge")),
+        with_share(&server.command(&format!("slot test {name}")))
+    )?)
+}
+
 impl Arguments {
     fn kind(&self) -> SealKind {
         match self {
@@ -151,7 +210,7 @@ impl Arguments {
     }
 
     fn check(&self) -> Result<(), BoxError> {
-        if self.threshold > self.shares {
+        if self.shares.is_some() && self.threshold > self.shares {
             return Err("--threshold must not exceed --shares".into());
         }
         if self.new_secret_file.is_some() && !self.passphrase && !self.ask_pin {
