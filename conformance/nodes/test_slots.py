@@ -4,6 +4,7 @@ import pathlib
 from collections.abc import Iterator
 
 import pytest
+from custodians import Custodian
 from nodes import running
 from slot_kills import interrupt
 from slots import SHARES, Server
@@ -66,3 +67,25 @@ def test_each_node_has_its_own_tpm_and_node_remove_names_its_slot(servers: list[
         leader.remove(other)
         assert list(staying.slots()) == ["initial", own]
         assert staying.restart() == own
+
+
+def test_custodians_test_their_slot_on_different_nodes(tmp_path_factory: pytest.TempPathFactory) -> None:
+    folder = tmp_path_factory.mktemp("held")
+    alice, bob = Custodian(folder, "alice"), Custodian(folder, "bob")
+    with running(folder) as nodes:
+        leader, first, second = by_role([Server(node) for node in nodes])
+        first.add("held", "--threshold=2", alice.option, bob.option, f"--share-folder={folder}")
+        shares = [alice.decrypt(folder / "held-share-1.age"), bob.decrypt(folder / "held-share-2.age")]
+        second.restart()
+        for node in nodes:
+            node.reports("shares_untested", "slot held")
+        assert "have never opened it" in second.remove("initial", status=1, allow_sealed_start=True)
+
+        second.node.command("slot", "acknowledge", shares[1])
+        assert [bool(one["acknowledged"]) for one in leader.slots()["held"]["custodians"]] == [False, True]
+        for _ in range(2):
+            assert "not tested yet" in first.node.command("slot", "test", "held", shares[0])
+        assert "now counts as tested" in second.node.command("slot", "test", "held", shares[1])
+        for node in nodes:
+            node.ends("shares_untested")
+        assert "unseals the server" in first.node.command("slot", "test", "held", shares[1])

@@ -136,10 +136,9 @@ pub(crate) const SIGNERS: &[Tool] = &[
 ];
 /// The simulators of a TPM and of a token, and the programs that inspect them.
 pub(crate) const FOR_HARDWARE: &[Tool] = &[
-    OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL,
+    OPENSSL, OPENSC, SOFTHSM, SWTPM, TPM2_TOOLS, STRACE, ETCD, ETCDCTL, AGE,
 ];
 pub(crate) const FOR_UNATTENDED: &[Tool] = &[
-    tool(&["age", "--version"], "age", "age"),
     tool(&["tinyproxy", "-v"], "tinyproxy-bin", "tinyproxy"),
     NSS_WRAPPER,
     HAPROXY,
@@ -419,6 +418,7 @@ const SOFTHSM: Tool = tool(
     "softhsm2",
     "SoftHSM 2 in /usr/lib/softhsm",
 );
+const AGE: Tool = tool(&["age", "--version"], "age", "age");
 const SWTPM: Tool = tool(&["swtpm", "--version"], "swtpm", "swtpm");
 const TPM2_TOOLS: Tool = tool(&["tpm2", "getcap", "--version"], "tpm2-tools", "tpm2-tools");
 const TPM2_PKCS11: Tool = tool(
