@@ -57,6 +57,7 @@ VIEWS = {
     "replicate": of_key("keys/{backups}/replicate", "Replica Region", "is not authorized to perform: kms:"),
     "replacement": of_key("keys/{orders}/replace", "This key may be compromised", None),
     "deletion": of_key("keys/{orders}/delete", "orders/database", "kms:GetKeyLastUsage"),
+    "approvals": closed("approvals", "No pending requests", "strongroom:ListApprovalRequests"),
     "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),
     "clusters": closed("clusters", "2 of 2 active", "cloudhsm:DescribeClusters"),
     "cluster": closed("clusters/{cluster.id}", "us-east-1b", "cloudhsm:DescribeClusters"),

@@ -521,6 +521,17 @@ interface CertificateSummary {
   RenewalEligibility?: string;
 }
 
+interface ApprovalRequest {
+  RequestId: string;
+  Operation: string;
+  Resource: string;
+  Caller: string;
+  Summary: string;
+  ExpirationDate: number;
+  ApprovedBy: string[];
+  Threshold: number;
+}
+
 interface IdentityProvider {
   Issuer: string;
   Arn: string;
@@ -742,6 +753,7 @@ interface Responses {
   "strongroom:ListAccess": {
     Others?: { Principal: string; Type: string; Actions: string[]; DependsOn: string[] }[];
   };
+  "strongroom:ListApprovalRequests": { Requests: ApprovalRequest[] };
   "strongroom:ListEffectiveAccess": {
     Access: EffectiveAccess[];
     ResourceArns: string[];

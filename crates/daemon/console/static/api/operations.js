@@ -166,6 +166,7 @@ export const OPERATIONS = {
   "strongroom:ExplainDenial": "read",
   "strongroom:GetKeyReport": "read",
   "strongroom:ListAccess": "read",
+  "strongroom:ListApprovalRequests": "read",
   "strongroom:ListEffectiveAccess": "read",
   "strongroom:ListIdentityProviders": "read",
   "strongroom:ListIssuedCertificates": "read",

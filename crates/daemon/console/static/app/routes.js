@@ -19,6 +19,7 @@ export const NAVIGATION = [
       { name: "managed-keys", label: "AWS managed keys", icon: "layers", needs: ["kms:ListKeys"] },
       { name: "key-stores", label: "Custom key stores", icon: "server", needs: ["kms:DescribeCustomKeyStores"] },
       { name: "clusters", label: "HSM clusters", icon: "chip", needs: ["cloudhsm:DescribeClusters"] },
+      { name: "approvals", label: "Approvals", icon: "shield", needs: ["strongroom:ListApprovalRequests"] },
     ],
   ],
   [
@@ -99,6 +100,7 @@ const VIEWS = {
   "key-stores": async () => (await import("../views/key-stores.js")).keyStoreList(),
   clusters: async () => (await import("../views/clusters.js")).clusterList(),
   "clusters/*": async (id) => (await import("../views/clusters.js")).clusterPage(id),
+  approvals: async () => (await import("../views/approvals.js")).approvalList(),
   secrets: async () => (await import("../views/secrets/list.js")).secretList(),
   "secrets?create": async () => (await import("../views/secrets/edit.js")).createSecretPage(),
   "secrets/*/edit": async (id) => (await import("../views/secrets/edit.js")).editSecretPage(id),

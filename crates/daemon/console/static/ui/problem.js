@@ -129,7 +129,7 @@ function describe(error) {
     ];
   }
   if (isWrongMfaDevice(error)) return ["The MFA device is not yours", "Check the MFA device ARN."];
-  if (isDenied(error)) return ["Access denied"];
+  if (isDenied(error)) return [error.message.includes("needs approval") ? "Approval is needed" : "Access denied"];
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
   return [title ?? "The request failed", remedy];
