@@ -36,7 +36,7 @@ class Approvers:
         self.folder.mkdir()
         for name in NAMES:
             self.run("", "approver", "new-key", "--key", f"{name}.key", "--no-passphrase")
-        self.enrolment = [f"{name}={self.folder / name}.pub" for name in NAMES] + ["--reason", "test"]
+        self.enrolment = [f"{name}={self.folder / name}.key.pub" for name in NAMES] + ["--reason", "test"]
 
     def run(self, endpoint: str, *words: str, status: int = 0) -> str:
         variables = {"HOME": str(self.folder), "AWS_ENDPOINT_URL": endpoint, "AWS_REGION": REGION}
