@@ -32,6 +32,9 @@ pub(crate) trait Requester {
     /// # Errors
     /// [`ErrorCode::UserNotLoggedIn`] if there is none.
     fn use_reauthentication(&self, key: u64) -> Result<(), ErrorCode>;
+
+    /// Learns of each request before it is decided, for the record of use.
+    fn note_request(&self, _action: Action, _object: Option<&Object>) {}
 }
 
 /// An action on an object.
@@ -284,6 +287,7 @@ pub(crate) fn authorize<'o>(
     action: Action,
     object: Option<&'o Object>,
 ) -> Result<Authorized<'o>, ErrorCode> {
+    requester.note_request(action, object);
     let caller = requester.caller();
     let rule = RULES
         .iter()

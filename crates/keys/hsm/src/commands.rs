@@ -14,6 +14,7 @@ mod replication;
 mod sharing;
 mod trust_anchors;
 mod users;
+mod uses;
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -53,6 +54,7 @@ pub(crate) struct RequestContext<'v> {
     access_revision: u64,
     /// The token objects that the command has looked up.
     objects_read: RefCell<Vec<Arc<Object>>>,
+    requested_uses: uses::RequestedUses,
 }
 
 impl ClusterState {
@@ -82,6 +84,7 @@ impl ClusterState {
             login,
             access_revision,
             objects_read: RefCell::default(),
+            requested_uses: Default::default(),
         }
     }
 }
@@ -166,6 +169,7 @@ impl Hsm {
         macro_rules! reply {
             ($method:ident) => {{
                 let result = self.$method(&context, &read(request)?);
+                self.count_uses(&context, connection, result.as_ref().err());
                 if result.is_err() {
                     application.refund(context.epoch, &context.consumed);
                 }
@@ -221,8 +225,12 @@ impl Hsm {
         let request: RequestFrame<'_> =
             wire::decode(frame.expose()).map_err(|Malformed| ErrorCode::ArgumentsBad)?;
         let context = state.context(connection.application()?, self.clock.monotonic());
-        self.dispatch_mutating(&context, connection, pending, &request)
-            .inspect_err(|_| context.application.refund(context.epoch, &context.consumed))
+        let is_retry = pending.retries > 0;
+        let result = self.dispatch_mutating(&context, connection, pending, &request);
+        if !is_retry {
+            self.count_uses(&context, connection, result.as_ref().err());
+        }
+        result.inspect_err(|_| context.application.refund(context.epoch, &context.consumed))
     }
 
     fn dispatch_mutating(

@@ -10,11 +10,17 @@ use strongroom_key_protocol::wire::Field;
 use crate::admission::Activity;
 use crate::applications::Application;
 use crate::channel::Channel;
+use crate::source::{Origin, Source};
 
 /// The sending half of a client connection.
 pub trait Transport: Send + Sync {
     /// Sends a message. Returns false if it cannot be delivered.
     fn send(&self, message: &[u8]) -> bool;
+
+    /// Returns the process that opened the connection.
+    fn origin(&self) -> Origin {
+        Origin::Unknown
+    }
 }
 
 /// A connection from an application.
@@ -24,6 +30,8 @@ pub struct Connection {
     activity: Mutex<Activity>,
     /// Set by Greet.
     pub(crate) application: OnceLock<Arc<Application>>,
+    /// Set by the first message.
+    pub(crate) source: OnceLock<Source>,
 }
 
 impl Connection {
@@ -33,6 +41,7 @@ impl Connection {
             channel: Mutex::new(channel),
             activity: Mutex::new(Activity::new(now)),
             application: OnceLock::new(),
+            source: OnceLock::new(),
         }
     }
 

@@ -119,6 +119,17 @@ impl Hsm {
                 self.uncopied_count.fetch_add(1, Ordering::Relaxed);
                 Ok(())
             }),
+            api::TakeUses::NUMBER => run(request, out, |api::TakeUses { queue, limit }| {
+                let label_of = |key| self.state.get()?.records().label_of(key);
+                Ok(self.uses.take(&*self.clock, queue, limit, label_of))
+            }),
+            api::StopServing::NUMBER => run(request, out, |api::StopServing {}| {
+                self.uses.stop();
+                Ok(())
+            }),
+            api::DescribeKeys::NUMBER => run(request, out, |api::DescribeKeys { after, limit }| {
+                Ok(self.require_state()?.records().describe_keys(after, limit))
+            }),
             _ => Err(Code::UnknownCommand),
         }
     }

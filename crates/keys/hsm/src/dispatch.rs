@@ -16,6 +16,8 @@ use crate::channel::{Channel, ChannelError};
 use crate::connection::{Connection, Transport};
 use crate::hsm::{ClusterState, Hsm};
 use crate::jobs::{Job, Worker};
+use crate::source::Source;
+use crate::uses::Running;
 
 impl Hsm {
     /// Accepts a connection.
@@ -45,8 +47,15 @@ impl Hsm {
         self.serving().ok_or(ChannelError)?;
         // INVARIANT: `now` is read after the message, so a valid lease covers every change that was
         // acknowledged before the client sent it.
-        if !self.lease.is_valid(now) {
+        if !self.lease.is_valid(now) || self.uses.is_stopped() {
             return Err(ChannelError);
+        }
+        if connection.source.get().is_none() {
+            let (source, is_announcement) = Source::of(connection.transport.origin(), message);
+            connection.source.get_or_init(|| source);
+            if is_announcement {
+                return Ok(());
+            }
         }
         connection.activity().record_bytes(now);
         let mut channel = connection.channel();
@@ -97,6 +106,7 @@ impl Hsm {
         }
         let worker = self.select_worker(state, connection, &request);
         if worker == Worker::Inline {
+            let _running = self.begin_command().ok_or(ChannelError)?;
             self.execute(connection, frame);
             return Ok(());
         }
@@ -143,7 +153,7 @@ impl Hsm {
     /// Whether a connection has timed out or may be evicted.
     pub fn standing(&self, connection: &Connection) -> Standing {
         let now = self.clock.monotonic();
-        if !self.lease.is_valid(now) {
+        if !self.lease.is_valid(now) || self.uses.is_stopped() {
             return Standing::TimedOut;
         }
         let stage = match (self.state.get(), connection.application.get()) {
@@ -181,10 +191,16 @@ impl Hsm {
         job.map(|job| self.run_job(job)).is_some()
     }
 
+    /// Returns `None` if the HSM has stopped serving. Otherwise its totals of uses are not final
+    /// until the result is dropped.
+    fn begin_command(&self) -> Option<Running<'_>> {
+        self.uses.admit().filter(|_| self.serving().is_some())
+    }
+
     fn run_job(self: &Arc<Self>, job: Job) {
-        if self.serving().is_none() {
+        let Some(_running) = self.begin_command() else {
             return;
-        }
+        };
         match job {
             Job::Command { connection, frame } => self.execute(&connection, frame),
             Job::Retry(pending) => self.execute_mutating(pending),

@@ -24,6 +24,7 @@ use crate::memory::MemoryBudget;
 use crate::records::Records;
 use crate::ticket_logins::TicketLogins;
 use crate::users::User;
+use crate::uses::UseTable;
 use crate::vault::Vault;
 
 /// The maximum number of jobs queued for the pool.
@@ -49,6 +50,7 @@ pub struct Hsm {
     /// Set once, when the HSM starts serving applications.
     pub(crate) state: OnceLock<ClusterState>,
     pub(crate) lease: Lease,
+    pub(crate) uses: UseTable,
     /// The number of transactions that the service could not copy to its backup journal.
     pub(crate) uncopied_count: AtomicU64,
     memory: Mutex<Box<dyn WorkingMemory>>,
@@ -108,6 +110,7 @@ impl Hsm {
             self_tests_passed: setup.self_tests_passed,
             // The other half is for records, connections and session objects.
             key_cache_bytes: setup.key_cache_bytes / 2,
+            uses: UseTable::new(budget.heap()),
             budget: Arc::new(budget),
             rsa: RsaPool::default(),
             startup: Mutex::default(),

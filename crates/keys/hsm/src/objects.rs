@@ -6,6 +6,8 @@ pub(crate) mod index;
 pub(crate) mod locks;
 pub(crate) mod template;
 
+use std::num::NonZeroU64;
+
 use strongroom_crypto::der;
 use strongroom_crypto::hash::Hash;
 use strongroom_key_protocol::application::{self, Service};
@@ -30,6 +32,8 @@ pub(crate) struct Object {
     attributes: Box<[u8]>,
     /// The sealed key material, or empty if the object has none.
     pub(crate) sealed_key: Box<[u8]>,
+    /// For a session object, the token key that it is a copy of, directly or through other copies.
+    pub(crate) original: Option<NonZeroU64>,
 }
 
 impl Object {
@@ -52,6 +56,7 @@ impl Object {
             owner,
             attributes: attributes.into(),
             sealed_key: sealed_key.into(),
+            original: None,
         })
     }
 
@@ -60,12 +65,19 @@ impl Object {
     /// # Errors
     /// The same as [`Object::new`].
     pub(crate) fn with(&self, attributes: &AttributeSet) -> Result<Self, ErrorCode> {
-        Self::new(
-            self.handle,
-            self.owner,
-            attributes,
-            self.sealed_key.to_vec(),
-        )
+        let sealed_key = self.sealed_key.to_vec();
+        Ok(Self {
+            original: self.original,
+            ..Self::new(self.handle, self.owner, attributes, sealed_key)?
+        })
+    }
+
+    /// Returns the handle of the token key for which a use of this key counts, if there is one.
+    pub(crate) fn token_key(&self) -> Option<NonZeroU64> {
+        match self.is_session_object() {
+            true => self.original,
+            false => NonZeroU64::new(self.handle),
+        }
     }
 
     /// Returns the size of the attributes and the sealed key material.
@@ -231,6 +243,7 @@ impl Object {
             owner,
             attributes: attributes.bytes().into(),
             sealed_key: sealed_key.into(),
+            original: None,
         })
     }
 }

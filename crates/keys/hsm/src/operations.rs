@@ -21,6 +21,8 @@ pub(crate) struct Operation {
     pub(crate) oracle: Oracle,
     pub(crate) mechanism: u32,
     pub(crate) key: u64,
+    /// Whether a part has been counted as a use of the key.
+    pub(crate) is_counted: bool,
 }
 
 /// The active operations of an application.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use strongroom_base::Instant;
 use strongroom_key_process::arena::Heap;
 use strongroom_key_process::engine::Setup;
-use strongroom_key_process::jail::Contacts;
+use strongroom_key_process::jail::{Contacts, Peer};
 use strongroom_key_process::process::Role;
 use strongroom_key_process::serve::connections::{Connections, Handler, HungUp, Socket, Standing};
 use strongroom_key_process::serve::{Ended, Server};
@@ -15,6 +15,7 @@ use strongroom_key_process::serve::{Ended, Server};
 use crate::connection::{Connection, Transport};
 use crate::hsm::Hsm;
 use crate::memory::MemoryBudget;
+use crate::source::Origin;
 
 /// The number of control sockets, each with its own lane: one for commands, and one on which the
 /// service waits for changes.
@@ -25,6 +26,8 @@ const CONTROL_SOCKETS: usize = 2;
 pub struct HsmProcess {
     hsm: Arc<Hsm>,
     service: Server<'static, Arc<Hsm>>,
+    /// The process that created the control sockets.
+    service_process: Option<u32>,
     connections: Connections<Connection>,
 }
 
@@ -55,7 +58,9 @@ impl Role for HsmProcess {
     fn begin(sockets: Self::Sockets, setup: Setup, heap: &'static Heap) -> Self {
         let budget = MemoryBudget::new(heap);
         let hsm = Arc::new(Hsm::new(setup, budget));
+        let service = sockets.service.first().copied().and_then(Peer::of);
         Self {
+            service_process: service.and_then(|peer| peer.process),
             service: Server::new(Arc::clone(&hsm), sockets.service),
             hsm,
             connections: sockets.connections,
@@ -88,8 +93,20 @@ impl Role for HsmProcess {
 impl Handler for HsmProcess {
     type State = Connection;
 
+    fn is_accepting(&self) -> bool {
+        !self.hsm.uses.is_stopped()
+    }
+
     fn on_connect(&self, socket: Arc<Socket>) -> Option<Connection> {
-        self.hsm.accept(socket).ok()
+        let origin = socket.peer().map_or(Origin::Unknown, |peer| {
+            match peer.process.is_some() && peer.process == self.service_process {
+                true => Origin::Service,
+                false => Origin::LocalUser(peer.user),
+            }
+        });
+        self.hsm
+            .accept(Arc::new(ApplicationSocket { socket, origin }))
+            .ok()
     }
 
     fn on_message(&self, connection: &Arc<Connection>, message: &[u8]) -> Result<(), HungUp> {
@@ -113,8 +130,18 @@ impl Handler for HsmProcess {
     }
 }
 
-impl Transport for Socket {
+/// The socket of an application, with the process that opened it.
+struct ApplicationSocket {
+    socket: Arc<Socket>,
+    origin: Origin,
+}
+
+impl Transport for ApplicationSocket {
     fn send(&self, message: &[u8]) -> bool {
-        Socket::send(self, message).is_ok()
+        self.socket.send(message).is_ok()
+    }
+
+    fn origin(&self) -> Origin {
+        self.origin
     }
 }

@@ -10,11 +10,13 @@ mod descriptors;
 mod landlock;
 mod limits;
 mod panics;
+mod peers;
 mod privileges;
 mod protections;
 mod seccomp;
 mod signals;
 
+pub use peers::Peer;
 pub use protections::{Protection, Protections};
 
 /// Why the key process must not start.

@@ -6,6 +6,7 @@ use crate::command::UnsealProgress;
 use crate::mode::Mode;
 use crate::status::Status;
 use crate::table::commands;
+use crate::uses::{Keys, UseQueue, Uses};
 use crate::wire::List;
 
 pub use crate::table::Command;
@@ -148,6 +149,23 @@ commands! {
     } -> ();
     /// Reports that the backup journal lacks a transaction whose clients still wait for a reply.
     37 NoteUncopied {} -> ();
+
+    /// Removes the oldest totals of uses from a queue, and returns them. Available in every phase.
+    40 TakeUses {
+        /// The queue.
+        queue: UseQueue,
+        /// The maximum number of totals. The HSM returns no more than fit into a frame.
+        limit: u8,
+    } -> Uses;
+    /// Makes the HSM execute no further command of an application, so that its totals become final.
+    41 StopServing {} -> ();
+    /// Describes token keys in the order of their handles, without key material.
+    42 DescribeKeys {
+        /// The handle after which to begin, or 0.
+        after: u64,
+        /// The maximum number of keys. The HSM returns no more than fit into a frame.
+        limit: u8,
+    } -> Keys;
 }
 
 crate::message! {

@@ -20,6 +20,7 @@ pub mod scheme;
 pub mod slot;
 pub mod status;
 pub mod table;
+pub mod uses;
 pub mod wire;
 
 mod code;

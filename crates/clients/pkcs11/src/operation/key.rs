@@ -57,8 +57,30 @@ impl Key {
         }
         let attributes = slot.key_attributes(handle)?;
         let key = Self::new(slot, handle, attributes, usage, mechanism);
-        key.check(slot)?;
+        key.check(slot).inspect_err(|_| key.report_refusal(slot))?;
         Ok(key)
+    }
+
+    /// Lets the HSM refuse an operation that the library has refused, so that the audit log counts it.
+    fn report_refusal(&self, slot: &Slot) {
+        let purpose = match self.usage {
+            _ if slot.kms().is_some() || self.is_public() => return,
+            cka::ENCRYPT => Purpose::Encrypt,
+            cka::DECRYPT => Purpose::Decrypt,
+            cka::SIGN => Purpose::Sign,
+            cka::VERIFY => Purpose::Verify,
+            _ => return,
+        };
+        let started = slot.call(&api::InitOperation {
+            purpose,
+            mechanism: self.mechanism.number,
+            parameter: mechanism::Parameter::None,
+            key: self.handle,
+        });
+        // The key's attributes have changed meanwhile.
+        if let Ok(api::OperationStarted { operation }) = started {
+            let _cancelled = slot.call(&api::CancelOperation { operation });
+        }
     }
 
     /// Refuses parameters that KMS cannot honour, if this is a private key of the KMS slot.

@@ -16,7 +16,7 @@ use crate::jobs::PendingReply;
 use crate::material::Material;
 use crate::mechanisms::multipart::Multipart;
 use crate::mechanisms::wrapping::{self, Wrapping};
-use crate::mechanisms::{self, encryption, signature};
+use crate::mechanisms::{encryption, signature};
 
 impl RequestContext<'_> {
     /// Authorizes an encryption, decryption, signature or verification, and opens the key.
@@ -74,7 +74,12 @@ impl Hsm {
         command: &api::Encrypt<'_>,
     ) -> Result<api::Data, ErrorCode> {
         check_length(command.data)?;
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::ENCRYPT)?;
+        let mechanism = context.mechanism(
+            command.mechanism,
+            uses::ENCRYPT,
+            Action::Encrypt,
+            command.key,
+        )?;
         let (parameter, data) = (&command.parameter, command.data);
         let key = context.key_for(Action::Encrypt, command.key, mechanism, parameter, data)?;
         let data = encryption::encrypt(mechanism, parameter, &key, data, &*self.random)?;
@@ -86,7 +91,12 @@ impl Hsm {
         context: &RequestContext<'_>,
         command: &api::Decrypt<'_>,
     ) -> Result<api::Data, ErrorCode> {
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::DECRYPT)?;
+        let mechanism = context.mechanism(
+            command.mechanism,
+            uses::DECRYPT,
+            Action::Decrypt,
+            command.key,
+        )?;
         let (parameter, data) = (&command.parameter, command.data);
         let key = context.key_for(Action::Decrypt, command.key, mechanism, parameter, data)?;
         let data = encryption::decrypt(mechanism, parameter, &key, data)?;
@@ -99,7 +109,8 @@ impl Hsm {
         command: &api::Sign<'_>,
     ) -> Result<api::Data, ErrorCode> {
         check_length(command.data)?;
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::SIGN)?;
+        let mechanism =
+            context.mechanism(command.mechanism, uses::SIGN, Action::Sign, command.key)?;
         let (parameter, data) = (&command.parameter, command.data);
         let key = context.key_for(Action::Sign, command.key, mechanism, parameter, data)?;
         let data = signature::sign(mechanism, parameter, &key, data)?;
@@ -112,7 +123,8 @@ impl Hsm {
         command: &api::Verify<'_>,
     ) -> Result<(), ErrorCode> {
         check_length(command.data)?;
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::VERIFY)?;
+        let mechanism =
+            context.mechanism(command.mechanism, uses::VERIFY, Action::Verify, command.key)?;
         let (parameter, data) = (&command.parameter, command.data);
         let key = context.key_for(Action::Verify, command.key, mechanism, parameter, data)?;
         signature::verify(mechanism, parameter, &key, data, command.signature)
@@ -125,7 +137,12 @@ impl Hsm {
         pending: PendingReply,
         command: &api::WrapKey<'_>,
     ) -> Result<(), ErrorCode> {
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::WRAP)?;
+        let mechanism = context.mechanism(
+            command.mechanism,
+            uses::WRAP,
+            Action::BeWrapped,
+            command.key,
+        )?;
         let (wrapping, payload) = (
             context.object(command.wrapping),
             context.object(command.key),
@@ -178,7 +195,7 @@ impl Hsm {
             Purpose::Sign => (Action::Sign, uses::SIGN),
             Purpose::Verify => (Action::Verify, uses::VERIFY),
         };
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, required_use)?;
+        let mechanism = context.mechanism(command.mechanism, required_use, action, command.key)?;
         let parameter = &command.parameter;
         let key = context.key_for(action, command.key, mechanism, parameter, &[])?;
         self.budget.check_for_operation()?;
@@ -191,6 +208,9 @@ impl Hsm {
             command.mechanism,
             command.key,
         )?;
+        // The use counts with its first part. The library also begins operations only to learn
+        // whether they are allowed.
+        context.requested_uses.clear();
         Ok(api::OperationStarted { operation })
     }
 }

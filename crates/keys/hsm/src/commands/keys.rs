@@ -105,7 +105,12 @@ impl Hsm {
         pending: PendingReply,
         command: &api::UnwrapKey<'_>,
     ) -> Result<(), ErrorCode> {
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::UNWRAP)?;
+        let mechanism = context.mechanism(
+            command.mechanism,
+            uses::UNWRAP,
+            Action::Unwrap,
+            command.unwrapping,
+        )?;
         let (parameter, wrapped) = (&command.parameter, command.wrapped);
         let source = context.source(Action::Unwrap, command.unwrapping, command.mechanism)?;
         check_integrity(context.caller, &source.object, mechanism, parameter)?;
@@ -147,7 +152,12 @@ impl Hsm {
         pending: PendingReply,
         command: &api::DeriveKey<'_>,
     ) -> Result<(), ErrorCode> {
-        let mechanism = mechanisms::find(context.mode(), command.mechanism, uses::DERIVE)?;
+        let mechanism = context.mechanism(
+            command.mechanism,
+            uses::DERIVE,
+            Action::Derive,
+            command.base,
+        )?;
         let source = |handle| context.source(Action::Derive, handle, command.mechanism);
         let base = source(command.base)?;
         if mechanism.family == Family::AesDerive && base.object.key_type() != key_type::AES {
@@ -205,7 +215,12 @@ impl Hsm {
         pending: PendingReply,
         command: &api::EncapsulateKey<'_>,
     ) -> Result<(), ErrorCode> {
-        mechanisms::find(context.mode(), command.mechanism, uses::ENCAPSULATE)?;
+        context.mechanism(
+            command.mechanism,
+            uses::ENCAPSULATE,
+            Action::Encapsulate,
+            command.public,
+        )?;
         let object = context.object(command.public);
         let authorized = authorize(context, Action::Encapsulate, object.as_deref())?;
         check_mechanism(authorized.object(), command.mechanism)?;
@@ -233,7 +248,12 @@ impl Hsm {
         pending: PendingReply,
         command: &api::DecapsulateKey<'_>,
     ) -> Result<(), ErrorCode> {
-        mechanisms::find(context.mode(), command.mechanism, uses::DECAPSULATE)?;
+        context.mechanism(
+            command.mechanism,
+            uses::DECAPSULATE,
+            Action::Decapsulate,
+            command.private,
+        )?;
         let source = context.source(Action::Decapsulate, command.private, command.mechanism)?;
         // Decapsulation resembles both unwrapping and derivation, so both templates bind it.
         let imposed = merge(

@@ -45,13 +45,17 @@ impl RequestContext<'_> {
             oracle,
             mechanism,
             key,
+            is_counted: false,
         };
         let application = self.application;
         application.during(self.epoch, || application.operations.begin(operation))
     }
 
-    fn authorize_part(&self, operation: &Operation) -> Result<(), ErrorCode> {
+    fn authorize_part(&self, operation: &mut Operation) -> Result<(), ErrorCode> {
         let key = self.object(operation.key);
+        if !std::mem::replace(&mut operation.is_counted, true) {
+            self.note_use(operation.action, key.as_deref());
+        }
         let authorized = authorize(
             &OperationOwner(self.caller),
             operation.action,
@@ -84,8 +88,8 @@ impl Hsm {
         context: &RequestContext<'_>,
         command: &api::FinishOperation<'_>,
     ) -> Result<api::Data, ErrorCode> {
-        let operation = context.application.operations.remove(command.operation)?;
-        context.authorize_part(&operation)?;
+        let mut operation = context.application.operations.remove(command.operation)?;
+        context.authorize_part(&mut operation)?;
         let data = operation.multipart.finish(command.signature)?;
         Ok(api::Data { data })
     }

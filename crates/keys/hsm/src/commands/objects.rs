@@ -178,7 +178,10 @@ impl Hsm {
                     .open(&context.state.keys.material, &authorized)?,
             ),
         };
-        let created = self.new_object(context, &set, key.as_deref())?;
+        let mut created = self.new_object(context, &set, key.as_deref())?;
+        if created.is_session_object() {
+            created.original = authorized.object().token_key();
+        }
         let snapshot = created.snapshot();
         self.commit_new(
             context,

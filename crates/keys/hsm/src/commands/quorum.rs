@@ -19,6 +19,10 @@ use crate::records::{Record, Records};
 use crate::users::{MfaKey, User, name};
 
 impl Requester for RequestContext<'_> {
+    fn note_request(&self, action: Action, object: Option<&Object>) {
+        self.note_use(action, object);
+    }
+
     fn caller(&self) -> Caller {
         self.caller
     }

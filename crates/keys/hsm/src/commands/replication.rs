@@ -35,6 +35,8 @@ impl Hsm {
         command: &api::ExportKeyReplica,
     ) -> Result<(), ErrorCode> {
         let object = context.object(command.key);
+        // An admin's export does not pass through `authorize`.
+        context.note_use(Action::Replicate, object.as_deref());
         let object = object.filter(|object| is_key(object.class()));
         let object = object.ok_or(ErrorCode::KeyHandleInvalid)?;
         if !context.is_admin() {

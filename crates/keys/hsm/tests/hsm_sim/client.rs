@@ -8,7 +8,7 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, Error, SignatureScheme};
-use strongroom_hsm::{Connection, Hsm, Transport};
+use strongroom_hsm::{Connection, Hsm, Origin, Transport};
 use strongroom_key_process::serve::connections::Standing;
 use strongroom_key_protocol::application::{Command, Greet, Greeting, VERSION};
 use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
@@ -38,6 +38,11 @@ pub(crate) struct Client {
 impl Client {
     /// Opens a connection and sends nothing.
     pub(crate) fn open(hsm: &Arc<Hsm>, identity: Option<Identity>) -> Self {
+        Self::open_from(hsm, identity, Origin::Unknown)
+    }
+
+    /// As [`Self::open`], for a connection that `origin` has opened.
+    pub(crate) fn open_from(hsm: &Arc<Hsm>, identity: Option<Identity>, origin: Origin) -> Self {
         let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_protocol_versions(&[&rustls::version::TLS13])
             .unwrap()
@@ -50,7 +55,7 @@ impl Client {
             None => config.with_no_client_auth(),
         };
         let tls = ClientConnection::new(Arc::new(config), "hsm".try_into().unwrap());
-        let inbox = Arc::new(Inbox::default());
+        let inbox = Arc::new(Inbox(Mutex::default(), origin));
         Self {
             hsm: Arc::clone(hsm),
             ticket: Vec::new(),
@@ -84,6 +89,11 @@ impl Client {
             .set(self.is_closed.get() || !self.hsm.receive(&self.connection, &message));
     }
 
+    /// Sends a message outside TLS, and returns whether the connection stays open.
+    pub(crate) fn send_plain(&self, message: &[u8]) -> bool {
+        self.hsm.receive(&self.connection, message)
+    }
+
     /// The reply that has arrived, if any. Fails if there are several.
     pub(crate) fn receive(&self) -> Option<Reply> {
         let arrived = std::mem::take(&mut *self.inbox.0.lock().unwrap());
@@ -115,13 +125,16 @@ impl Drop for Client {
     }
 }
 
-#[derive(Default)]
-struct Inbox(Mutex<Vec<u8>>);
+struct Inbox(Mutex<Vec<u8>>, Origin);
 
 impl Transport for Inbox {
     fn send(&self, message: &[u8]) -> bool {
         self.0.lock().unwrap().extend_from_slice(message);
         true
+    }
+
+    fn origin(&self) -> Origin {
+        self.1
     }
 }
 

@@ -220,7 +220,7 @@ impl Cluster {
 }
 
 /// Runs a command of the service, which must succeed.
-fn control<'a, C: Command<'a>>(hsm: &Hsm, command: &C) -> C::Reply {
+pub(crate) fn control<'a, C: Command<'a>>(hsm: &Hsm, command: &C) -> C::Reply {
     let mut out = Vec::new();
     hsm.handle(&decode(&frame(command)).unwrap(), &mut out);
     let reply: ReplyFrame<'_> = decode(&out).unwrap();

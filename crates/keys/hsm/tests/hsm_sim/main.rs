@@ -24,3 +24,4 @@ mod guards;
 mod histories;
 mod logins;
 mod races;
+mod uses;

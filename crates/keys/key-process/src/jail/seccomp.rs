@@ -83,6 +83,9 @@ fn rules(contacts: Contacts) -> Result<BTreeMap<i64, Vec<SeccompRule>>, BackendE
     rules.insert(libc::SYS_ftruncate, vec![not_standard_error()?]);
     rules.insert(libc::SYS_fcntl, vec![get_descriptor_flags()?]);
     rules.insert(libc::SYS_tgkill, vec![abort_itself()?]);
+    if matches!(contacts, Contacts::Applications) {
+        rules.insert(libc::SYS_getsockopt, vec![peer_credentials()?]);
+    }
     Ok(rules)
 }
 
@@ -142,6 +145,14 @@ fn abort_itself() -> Result<SeccompRule, BackendError> {
     SeccompRule::new(vec![
         word(0, SeccompCmpOp::Eq, own)?,
         word(2, SeccompCmpOp::Eq, mask(libc::SIGABRT))?,
+    ])
+}
+
+/// Allows getsockopt only to learn the user and the process at the other end of a connection.
+fn peer_credentials() -> Result<SeccompRule, BackendError> {
+    SeccompRule::new(vec![
+        word(1, SeccompCmpOp::Eq, mask(libc::SOL_SOCKET))?,
+        word(2, SeccompCmpOp::Eq, mask(libc::SO_PEERCRED))?,
     ])
 }
 

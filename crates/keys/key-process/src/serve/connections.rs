@@ -18,6 +18,7 @@ use strongroom_base::{Instant, Wipe};
 use strongroom_key_protocol::frame::{CHANNELS_MAX, MESSAGE_LENGTH_MAX};
 
 use super::Ended;
+use crate::jail::Peer;
 
 /// The most applications that are connected at once. The service's relay, which forwards the
 /// connections of remote clients, allows 1,024. It may also have up to 128 connections that it has
@@ -54,6 +55,11 @@ pub struct Socket(OwnedFd);
 pub struct HungUp;
 
 impl Socket {
+    /// Returns the process that opened the connection.
+    pub fn peer(&self) -> Option<Peer> {
+        Peer::of(self.0.as_fd())
+    }
+
     /// Sends a message without blocking. A peer that does not read its replies loses them.
     ///
     /// # Errors
@@ -94,6 +100,11 @@ pub enum Standing {
 pub trait Handler: Sync {
     /// The state of one connection.
     type State: Send + Sync;
+
+    /// Returns whether new connections are accepted. Once this is false, it must stay false.
+    fn is_accepting(&self) -> bool {
+        true
+    }
 
     /// Creates the state of a new connection, or returns `None` to reject it.
     fn on_connect(&self, socket: Arc<Socket>) -> Option<Self::State>;
@@ -180,7 +191,8 @@ impl<S: Send + Sync> Connections<S> {
             let timeout = (self.count.load(Ordering::Relaxed) > 0).then_some(&SWEEP_INTERVAL);
             let next = lane.watch.poll(|| self.next(Some(&AT_ONCE)).transpose());
             match next.or_else(|| self.next(timeout).transpose()) {
-                Some(Ok(LISTENER)) => self.accept(handler),
+                Some(Ok(LISTENER)) if handler.is_accepting() => self.accept(handler),
+                Some(Ok(LISTENER)) => {}
                 Some(Ok(descriptor)) => self.serve(handler, descriptor, &mut lane),
                 Some(Err(Ended)) => return Ended,
                 None => {}
