@@ -650,6 +650,9 @@ impl Server {
 
     /// Writes all pending data at shutdown. Call it once, when no request is running.
     pub async fn close(&self) {
+        if let Some(core) = self.core() {
+            hsm_hosting::stop(&core, STOP_FLUSH_TIME_MAX).await;
+        }
         self.backups.stop_removals().await;
         self.save_standby_uses().await;
         if let Some(core) = self.core()

@@ -261,6 +261,10 @@ SpaceShares = 64,
     Custodians = 152,
     /// Cluster id -> the token label of a restored HSM cluster.
     HsmLabels = 200,
+    /// Storage id of an HSM cluster, handle -> the last use of a key.
+    HsmKeyUsage = 201,
+    /// Storage id of an HSM cluster -> the periods for which the audit log has the uses of its keys.
+    HsmUseCoverage = 202,
     /// Account, ARN of a resource, ARN of a key -> marker that the resource has data under the key.
     UsedKeys = 230,
     /// ARN of a key -> the accounts whose live data needed it when it was pending deletion.

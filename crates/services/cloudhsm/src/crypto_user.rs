@@ -34,7 +34,13 @@ pub struct CryptoUser {
 impl CryptoUser {
     /// Creates a client without connecting. It does not send a rejected password again, and neither
     /// does another node for the same `epoch`.
-    pub fn new(cluster: ResourceName, name: &str, password: Secret<String>, epoch: u64) -> Self {
+    pub fn new(
+        cluster: ResourceName,
+        name: &str,
+        password: Secret<String>,
+        epoch: u64,
+        source: &str,
+    ) -> Self {
         Self::with_credentials(Credentials {
             cluster,
             name: name.to_owned(),
@@ -42,6 +48,7 @@ impl CryptoUser {
             attempts_max: ATTEMPTS_MAX,
             is_password_generated: false,
             epoch,
+            source: Some(source.to_owned()),
         })
     }
 

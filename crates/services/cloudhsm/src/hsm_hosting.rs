@@ -13,6 +13,7 @@ mod lifecycle;
 mod metrics;
 mod process;
 mod reconciler;
+mod recorder;
 mod relay;
 mod replication;
 mod retention;
@@ -37,6 +38,7 @@ use strongroom_core::key_process::{CallError, Launched};
 use strongroom_key_protocol::status::Status;
 
 pub use reconciler::start;
+pub use recorder::stop;
 pub(crate) use retention::review_held_work;
 pub use sockets::remove_stale_sockets;
 pub use standby::Standby;
@@ -89,6 +91,8 @@ pub type FetchSecrets<'s> = Pin<Box<dyn Future<Output = Result<Vec<Vec<u8>>, Str
 enum HsmError {
     /// The server is sealed.
     Sealed,
+    /// The server is about to be sealed or to exit, and has stopped its HSMs.
+    Stopped,
     /// The process could not be started, or its socket could not be set up.
     Process(io::Error),
     /// The HSM refused a command or exited.
@@ -107,6 +111,7 @@ impl fmt::Display for HsmError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Sealed => out.write_str("the server is sealed"),
+            Self::Stopped => out.write_str("the server is stopping"),
             Self::Process(error) => write!(out, "its process cannot be started: {error}"),
             Self::Command(error) => error.describe("the HSM", out),
             Self::Storage(failure) => {

@@ -26,6 +26,7 @@ mod authorization;
 pub(crate) mod backups;
 pub mod certificates;
 pub(crate) mod clusters;
+mod coverage;
 pub mod crypto_user;
 mod guards;
 mod harms;
@@ -33,7 +34,9 @@ pub mod health;
 pub mod hsm_hosting;
 pub(crate) mod hsms;
 pub(crate) mod ids;
+pub mod inventory;
 mod labels;
+mod last_uses;
 mod pagination;
 pub(crate) mod placement;
 pub(crate) mod policies;
@@ -45,6 +48,7 @@ pub mod registry;
 mod responses;
 pub(crate) mod sharing;
 pub(crate) mod tags;
+mod use_events;
 
 use queries::ResourceName;
 use records::{HsmBackupRecord, HsmClusterRecord};
@@ -68,7 +72,38 @@ pub static DEFINITION: Definition = Definition {
             })
         })
         .even_on_hold(),
+        Job::new(
+            "loading the last uses of HSM keys",
+            Schedule::Start,
+            |core| Box::pin(async { last_uses::load(core) }),
+        )
+        .even_on_hold(),
+        Job::new(
+            "storing the last uses of HSM keys",
+            Schedule::Tick,
+            |core| {
+                Box::pin(async {
+                    last_uses::flush_if_due(core).await;
+                    Ok(())
+                })
+            },
+        )
+        .even_on_hold(),
+        Job::new(
+            "removing the uses of deleted HSM keys",
+            Schedule::Minute,
+            |core| {
+                Box::pin(async {
+                    let Some(_lead) = core.lead() else {
+                        return Ok(());
+                    };
+                    let swept = coverage::sweep(core).await;
+                    last_uses::sweep(core).await.and(swept)
+                })
+            },
+        ),
     ],
+    serve_nodes: inventory::serve,
     health: |core, _| hsm_hosting::conditions::findings(core),
     held_work: |core, work| Box::pin(hsm_hosting::review_held_work(core, work)),
     guards: guards::GUARDS,

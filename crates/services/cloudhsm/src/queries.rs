@@ -327,7 +327,7 @@ fn head_store_name(storage_id: &[u8; 16]) -> Name {
     Name::new(Table::HsmHeads, &[storage_id])
 }
 
-fn record_store_name(storage_id: &[u8; 16], number: u64) -> Name {
+pub(crate) fn record_store_name(storage_id: &[u8; 16], number: u64) -> Name {
     Name::new(Table::HsmRecords, &[storage_id, &number.to_be_bytes()])
 }
 

@@ -340,11 +340,81 @@ pub struct HsmLabelRecord {
     pub label: String,
 }
 
+/// The last allowed use of a token key.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct HsmKeyUsageRecord {
+    /// The storage id of the cluster.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub storage_id: [u8; 16],
+    /// The handle of the key.
+    #[n(1)]
+    pub handle: u64,
+    /// The time of the use.
+    #[n(2)]
+    pub time: Millis,
+    /// The name of the HSM user.
+    #[n(3)]
+    pub user: String,
+    /// The kind of use, as in audit records.
+    #[n(4)]
+    pub kind: String,
+}
+
+/// The periods for which the audit log has every use of a cluster's keys.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct HsmCoverageRecord {
+    /// The storage id of the cluster.
+    #[cbor(n(0), with = "minicbor::bytes")]
+    pub storage_id: [u8; 16],
+    /// When the recording began, or when the last gap ended that `gaps` had no room for.
+    #[n(1)]
+    pub since: Millis,
+    /// The progress of each HSM that has served since the recording began.
+    #[n(2)]
+    pub hsms: Vec<HsmProgressRecord>,
+    /// The gaps, in the order in which they were found.
+    #[n(3)]
+    pub gaps: Vec<HsmGapRecord>,
+}
+
+/// How far the uses of one HSM are in the audit log.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct HsmProgressRecord {
+    /// `hsm-…`.
+    #[n(0)]
+    pub hsm: String,
+    /// A random number for the HSM's process. Absent once the end of that process is recorded.
+    #[n(1)]
+    pub run: Option<u64>,
+    /// Each earlier use is in the log, or within a gap.
+    #[n(2)]
+    pub complete_until: Millis,
+}
+
+/// A period in which uses may be missing from the audit log.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct HsmGapRecord {
+    /// `hsm-…`.
+    #[n(0)]
+    pub hsm: String,
+    /// The start of the period.
+    #[n(1)]
+    pub from: Millis,
+    /// Its end.
+    #[n(2)]
+    pub until: Millis,
+    /// The cause, as in the audit record.
+    #[n(3)]
+    pub cause: String,
+}
+
 records!(
     HsmBackupPartRecord,
     HsmBackupRecord,
     HsmClusterRecord,
+    HsmCoverageRecord,
     HsmHeadRecord,
+    HsmKeyUsageRecord,
     HsmLabelRecord,
     HsmRecord
 );

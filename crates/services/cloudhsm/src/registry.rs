@@ -234,8 +234,8 @@ impl HsmRegistry {
     }
 
     /// Removes a deleted HSM.
-    pub(crate) fn remove(&self, id: &str) {
-        self.entries().remove(id);
+    pub(crate) fn remove(&self, id: &str) -> Option<HsmEntry> {
+        self.entries().remove(id)
     }
 
     fn backup_requests(&self) -> MutexGuard<'_, Vec<BackupRequest>> {

@@ -37,7 +37,7 @@ const REVOCATIONS_FILE: &str = "journal-uncopied";
 
 /// The *bookkeeping* tables: a server updates them by itself, and losing their last minute of
 /// writes does no harm.
-const BOOKKEEPING: [Table; 20] = [
+const BOOKKEEPING: [Table; 22] = [
     Table::AlarmProgress,
     Table::AuditLogs,
     Table::Backups,
@@ -45,6 +45,8 @@ const BOOKKEEPING: [Table; 20] = [
     Table::CredentialUsage,
     Table::DeferredUses,
     Table::Head,
+    Table::HsmKeyUsage,
+    Table::HsmUseCoverage,
     Table::Journal,
     Table::KeyUsage,
     Table::Nodes,

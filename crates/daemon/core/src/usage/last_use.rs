@@ -192,7 +192,7 @@ impl<U: Usage> LastUses<U> {
     }
 
     /// Notes the uses of another server.
-    pub(crate) fn note_all(&self, uses: &[(U::Key, U)]) {
+    pub fn note_all(&self, uses: &[(U::Key, U)]) {
         for (key, used) in uses {
             self.note_with(
                 key,

@@ -10,6 +10,7 @@ use strongroom_core::domain::{DomainError, distribution};
 use strongroom_core::key_process::anchor::AnchorError;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::unsealed::Core;
+use strongroom_service_cloudhsm::hsm_hosting;
 
 use super::{Server, StartError, URGENT_FLUSH_TIME_MAX, settle_within};
 
@@ -107,6 +108,7 @@ impl Server {
             .open
             .swap(None)
             .ok_or(StartError::Domain(DomainError::Sealed))?;
+        hsm_hosting::stop(&core, URGENT_FLUSH_TIME_MAX).await;
         if let Err(failure) = settle_within(&core, URGENT_FLUSH_TIME_MAX).await {
             tracing::warn!(%failure, "cannot store all pending records before the store is replaced");
         }

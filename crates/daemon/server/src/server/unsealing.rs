@@ -18,6 +18,7 @@ use strongroom_core::runner::Backoff;
 use strongroom_key_protocol::Code;
 use strongroom_key_protocol::command::{Unseal, UnsealOutcome, UnsealProgress};
 use strongroom_key_protocol::status::{Phase, Status};
+use strongroom_service_cloudhsm::hsm_hosting;
 use strongroom_service_cloudtrail::copies;
 use tokio::sync::Notify;
 
@@ -218,7 +219,11 @@ impl Server {
         self.save_standby_uses().await;
         if let Some(core) = self.open.swap(None) {
             // A full disk must not prevent sealing.
-            if let Err(error) = domain::write_audit_record(&core, "SealDomain").await {
+            let ((), recorded) = tokio::join!(
+                hsm_hosting::stop(&core, URGENT_FLUSH_TIME_MAX),
+                domain::write_audit_record(&core, "SealDomain"),
+            );
+            if let Err(error) = recorded {
                 tracing::warn!(%error, "cannot record the sealing in the audit log");
             }
             if let Err(failure) = settle_within(&core, URGENT_FLUSH_TIME_MAX).await {

@@ -54,7 +54,7 @@ impl Login {
         let cluster = find_cluster(core, options)?;
         let text = Secret::new(password.text.expose().clone());
         let epoch = u64::from_be_bytes(core.env.random_bytes());
-        let user = CryptoUser::new(cluster.clone(), &options.user, text, epoch);
+        let user = CryptoUser::new(cluster.clone(), &options.user, text, epoch, "xks-proxy");
         // If the file was only touched, a login that works is kept, because a new login could fail.
         let kept = known.filter(|login| login.user.can_replace(&user));
         let login = Arc::new(Self {

@@ -13,6 +13,7 @@ use strongroom_key_protocol::error::{ErrorCode, SUCCESS};
 use strongroom_key_protocol::frame::{
     FRAME_LENGTH_MAX, MESSAGE_LENGTH_MAX, ReplyFrame, append_request,
 };
+use strongroom_key_protocol::uses::announcement;
 use strongroom_key_protocol::wire::{Field, decode};
 use strongroom_workers::BoxFuture;
 use tokio::net::UnixDatagram;
@@ -99,7 +100,11 @@ impl Request {
 
 impl Link {
     /// Connects to the HSM at `socket`, which must prove that it has `key`.
-    pub(super) async fn open(socket: PathBuf, key: Option<&[u8]>) -> io::Result<Self> {
+    pub(super) async fn open(
+        socket: PathBuf,
+        key: Option<&[u8]>,
+        source: Option<&str>,
+    ) -> io::Result<Self> {
         let mut pipeline = Pipeline {
             socket: connect_to(&socket)?,
             channel: Channel::local(key)?,
@@ -107,7 +112,7 @@ impl Link {
             in_flight: Vec::new(),
             last_id: 0,
         };
-        timeout(READ_TIMEOUT, pipeline.handshake()).await??;
+        timeout(READ_TIMEOUT, pipeline.handshake(source)).await??;
         let (queue, requests) = mpsc::channel(QUEUED_MAX);
         let task = strongroom_workers::spawn(pipeline.run(requests)).abort_handle();
         Ok(Self {
@@ -166,7 +171,10 @@ impl Drop for Link {
 }
 
 impl Pipeline {
-    async fn handshake(&mut self) -> io::Result<()> {
+    async fn handshake(&mut self, source: Option<&str>) -> io::Result<()> {
+        if let Some(source) = source {
+            self.socket.send(&announcement(source)).await?;
+        }
         loop {
             let outgoing = self.channel.outgoing()?;
             if !outgoing.is_empty() {

@@ -38,6 +38,9 @@ pub struct Credentials {
     /// Other nodes forget that a password was rejected when this number changes.
     #[n(5)]
     pub epoch: u64,
+    /// The source of its uses of keys in the audit log. A node of release 0.7.0 sends none.
+    #[n(6)]
+    pub source: Option<String>,
 }
 
 /// The reason that a command of a crypto user failed.

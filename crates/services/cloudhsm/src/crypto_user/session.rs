@@ -218,7 +218,7 @@ impl Session {
         key: Option<&[u8]>,
     ) -> Result<Link, UserError> {
         self.check_password()?;
-        let link = Link::open(socket, key).await;
+        let link = Link::open(socket, key, self.credentials.source.as_deref()).await;
         let link = link.map_err(|_| UserError::Unavailable)?;
         let ticket = log_in(&link, &self.credentials, login.ticket.expose()).await;
         login.ticket = ticket.map_err(|error| self.note(error))?;

@@ -13,12 +13,14 @@ use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::storage::repository::Readable;
 use strongroom_core::unsealed::Core;
+use strongroom_key_protocol::control::StopServing;
 use strongroom_store::Expect;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::lifecycle::{is_live, may_run, remove_hsm};
 use super::process::{Process, Task};
+use super::recorder::STOP_TIMEOUT;
 use super::replication::Replicator;
 use super::sockets::{self, Socket};
 use super::standby::Standby;
@@ -435,12 +437,16 @@ impl Reconciler {
     }
 
     async fn stop_hsm(&mut self, core: &Core, name: &ResourceName, hsm: &str) {
+        let entry = HsmRegistry::of(core).remove(hsm);
+        if let Some(control) = entry.and_then(|entry| entry.client) {
+            // The HSM outlives its supervisor until its uses are logged, and gets no more changes.
+            let _ = timeout(STOP_TIMEOUT, control.call(&StopServing {})).await;
+        }
         if let Some(running) = self.running.get_mut(name) {
             // This waits for the HSM's commit in progress, and refuses any later one.
             running.replicator.leave(hsm).await;
             running.hsms.remove(hsm);
         }
-        HsmRegistry::of(core).remove(hsm);
     }
 }
 

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
 use strongroom_core::unsealed::Core;
+use strongroom_key_protocol::uses::announcement;
 use strongroom_workers::connections::{Connections, Slot, SlotHandle};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::tcp::OwnedReadHalf;
@@ -107,6 +108,9 @@ async fn serve(
     let (mut incoming, outgoing) = stream.into_split();
     let preamble = timeout(PREAMBLE_TIMEOUT, read_preamble(&mut incoming)).await??;
     let hsm = connect_to_hsm(core_handle, folder, preamble.cluster.as_deref(), peer)?;
+    // INVARIANT: this is the first message, so nothing that the client sends can take its place.
+    hsm.send(&announcement(&peer.to_canonical().to_string()))
+        .await?;
     hsm.send(&preamble.data).await?;
     let establish = async {
         tokio::time::sleep(ESTABLISHED_AGE).await;

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::net::{Shutdown, shutdown};
 use strongroom_base::Secret;
 use strongroom_core::key_process::{Client, warn_without_secret_memory};
 use strongroom_core::restriction::Restriction;
@@ -27,6 +28,7 @@ use super::commits::RecordVersions;
 use super::distributed::{self, Replica};
 use super::lifecycle::{cluster, mark_started, own_cluster};
 use super::process::Process;
+use super::recorder::{Phase, Recording, STOP_TIMEOUT};
 use super::replication::{CommitOutcome, Replicator};
 use super::sockets::Socket;
 use super::unsealing::SealedHsm;
@@ -45,6 +47,8 @@ const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const JOURNAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The interval between samples of an HSM's usage.
 const METRICS_INTERVAL: Duration = Duration::from_secs(60);
+/// How long an HSM that lacks a change may take to stop serving, before it is killed.
+const LAGGING_STOP_TIMEOUT: Duration = Duration::from_millis(100);
 const NO_WAIT: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 0,
@@ -93,6 +97,8 @@ impl Supervisor {
                     return self.request_reconcile();
                 }
                 Err(HsmError::Sealed | HsmError::Retired) => return self.request_reconcile(),
+                // The socket's file stays, so that clients keep trying to reach the next server.
+                Err(HsmError::Stopped) => return std::future::pending().await,
                 Ok(CommitOutcome::Running) => {}
                 Err(_)
                     if self
@@ -171,8 +177,44 @@ impl Supervisor {
         self.open_cluster(&process.control).await?;
         self.create_initial_users(&process.control).await?;
         let trust_anchor = process.while_running(self.wait_for_certificate()).await??;
+        let (process, listener) = (Arc::new(process), socket.listener.try_clone()?);
+        let (core, cluster) = (self.core()?, self.own_cluster()?);
+        let recording = Recording::start(
+            &core,
+            cluster,
+            &self.id,
+            &process.control,
+            Arc::clone(&process),
+        )?;
+        drop(core);
+        recording.wait_for(Phase::Recording).await;
+        let stopping = async {
+            recording.server_stops().await;
+            // New clients are refused as if the server had exited, so they try again or elsewhere.
+            let _ = shutdown(&listener, Shutdown::Read);
+            recording.finish(STOP_TIMEOUT).await;
+        };
+        let result = tokio::select! {
+            result = self.serve(&process, &recording, socket, trust_anchor, backoff) => result,
+            () = stopping => Err(HsmError::Stopped),
+        };
+        recording.finish(STOP_TIMEOUT).await;
+        drop(process);
+        recording.wait_for(Phase::Closed).await;
+        result
+    }
+
+    /// Lets the HSM serve applications until it ends, and then logs its remaining uses of keys.
+    async fn serve(
+        &self,
+        process: &Process,
+        recording: &Recording,
+        socket: &mut Socket,
+        trust_anchor: Option<Vec<u8>>,
+        backoff: &mut Backoff,
+    ) -> Result<CommitOutcome, HsmError> {
         let evicted = Arc::new(Notify::new());
-        let replica = self.join(&process, &evicted).await?;
+        let replica = self.join(process, &evicted).await?;
         if let Some(trust_anchor) = trust_anchor {
             let trust_anchor = certificates::certificate(&trust_anchor);
             socket.write_client_files(&self.label, &trust_anchor)?;
@@ -182,15 +224,21 @@ impl Supervisor {
         backoff.reset();
         let replicating = async {
             match &replica {
-                Some(replica) => replica.run().await,
-                None => self.commit_changes(&process).await,
+                Some(replica) => replica.run(recording).await,
+                None => self.commit_changes(process, recording).await,
             }
         };
-        tokio::select! {
+        let result = tokio::select! {
             result = replicating => result,
             never = self.collect_metrics(&process.control) => match never {},
             () = evicted.notified() => Err(HsmError::Lagging),
+        };
+        // The replica is still alive, so other nodes wait for this HSM until it has stopped.
+        match result {
+            Err(HsmError::Lagging) => recording.finish(LAGGING_STOP_TIMEOUT).await,
+            _ => recording.finish(STOP_TIMEOUT).await,
         }
+        result
     }
 
     /// Loads the records and tells the HSM to serve. Returns its replica if this is a node.
@@ -341,12 +389,19 @@ impl Supervisor {
     }
 
     /// Commits the HSM's changes until it exits or is zeroized.
-    async fn commit_changes(&self, process: &Process) -> Result<CommitOutcome, HsmError> {
+    async fn commit_changes(
+        &self,
+        process: &Process,
+        recording: &Recording,
+    ) -> Result<CommitOutcome, HsmError> {
         let change_feed = &process.change_feed;
         loop {
             let changes = process
                 .while_running(change_feed.call(&TakeChanges {}))
                 .await??;
+            if changes.is_zeroized {
+                recording.finish_before_zeroization().await;
+            }
             let outcome = self
                 .replicator
                 .commit(&self.core_handle, &self.id, change_feed, changes)

@@ -171,3 +171,34 @@ fn a_label_keeps_its_bytes() {
     let label = "a".to_owned();
     assert_eq!(HsmLabelRecord { label }.to_bytes(), [1, 0x81, 0x61, b'a']);
 }
+
+#[test]
+fn the_bytes_of_the_records_of_use_do_not_change() {
+    let usage = HsmKeyUsageRecord {
+        storage_id: [1; 16],
+        handle: 2,
+        time: Millis(3),
+        user: "u".into(),
+        kind: "k".into(),
+    };
+    check(&usage, "0185500101010101010101010101010101010102036175616b");
+    let coverage = HsmCoverageRecord {
+        storage_id: [1; 16],
+        since: Millis(2),
+        hsms: vec![HsmProgressRecord {
+            hsm: "h".into(),
+            run: Some(3),
+            complete_until: Millis(4),
+        }],
+        gaps: vec![HsmGapRecord {
+            hsm: "h".into(),
+            from: Millis(5),
+            until: Millis(6),
+            cause: "c".into(),
+        }],
+    };
+    check(
+        &coverage,
+        "01845001010101010101010101010101010101028183616803048184616805066163",
+    );
+}

@@ -196,6 +196,7 @@ fn user(store: &KeyStore, settings: &ClusterSettings, password: &SecretText) -> 
         },
         is_password_generated: settings.password_state == PasswordState::Generated,
         epoch: store.version,
+        source: Some(store.name.id.clone()),
     })
 }
 

@@ -309,6 +309,8 @@ fn a_deletion_in_any_table_survives_a_revert() {
         DeferredUses,
         ExpiredKeys,
         Head,
+        HsmKeyUsage,
+        HsmUseCoverage,
         Journal,
         KeyUsage,
         NeededKeys,

@@ -29,6 +29,7 @@ use super::progress::{self, AwaitTransaction, Progress};
 use crate::hsm_hosting::HsmError;
 use crate::hsm_hosting::lifecycle::{cluster, own_cluster};
 use crate::hsm_hosting::process::Process;
+use crate::hsm_hosting::recorder::Recording;
 use crate::hsm_hosting::replication::{CommitOutcome, ZEROIZE_RETRY_DELAY};
 use crate::queries::ResourceName;
 use crate::records::HsmStage;
@@ -107,10 +108,13 @@ impl<'r> Replica<'r> {
     }
 
     /// Runs until the HSM exits or is zeroized.
-    pub(in crate::hsm_hosting) async fn run(&self) -> Result<CommitOutcome, HsmError> {
+    pub(in crate::hsm_hosting) async fn run(
+        &self,
+        recording: &Recording,
+    ) -> Result<CommitOutcome, HsmError> {
         let working = async {
             tokio::select! {
-                Err(error) = self.propose_changes() => error,
+                Err(error) = self.propose_changes(recording) => error,
                 Err(error) = self.release_replies() => error,
                 Err(error) = self.end_lease_early() => error,
             }
@@ -226,9 +230,12 @@ impl<'r> Replica<'r> {
         Ok(hsms.any(|hsm| hsm.id == self.hsm && hsm.stage == HsmStage::Zeroized))
     }
 
-    async fn propose_changes(&self) -> Result<Infallible, HsmError> {
+    async fn propose_changes(&self, recording: &Recording) -> Result<Infallible, HsmError> {
         loop {
             let changes = Arc::new(self.process.change_feed.call(&TakeChanges {}).await?);
+            if changes.is_zeroized {
+                recording.finish_before_zeroization().await;
+            }
             let mut state = self.state.lock().await;
             // Otherwise the HSM has caught up meanwhile, and offers the changes again.
             if changes.previous == self.progress.borrow().sequence {

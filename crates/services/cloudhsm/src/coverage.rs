@@ -1,0 +1,320 @@
+//! Tracks for which periods the audit log has every use of a cluster's keys
+//! (docs/design/hsm-uses.md).
+//!
+//! A *run* is the life of one HSM process. It is stored as open before the HSM serves, and closed
+//! once its last totals are logged. A run that its successor finds open has ended in a gap. Nothing
+//! is stored until the upgrade from 0.7.0 is finalized, because that release records no use.
+
+use std::time::Duration;
+
+use strongroom_base::UnixMillis;
+use strongroom_core::audit::server_events::encoded;
+use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::restriction::Restriction;
+use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::Core;
+use strongroom_store::{Name, StoreError, StoreVersion, Table};
+use tokio::time::timeout;
+
+use crate::queries::HsmQueries;
+use crate::records::{
+    HsmClusterRecord, HsmCoverageRecord, HsmGapRecord, HsmProgressRecord, HsmStage,
+};
+use crate::use_events;
+
+/// How often a run stores its progress. A gap can begin this much before the kill that caused it.
+pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// The stored progress of an open run is never older than this, unless its totals are not logged.
+const PROGRESS_AGE_MAX: Duration = Duration::from_secs(15 * 60);
+/// The maximum number of stored gaps of a cluster.
+const GAPS_MAX: usize = 64;
+/// The maximum number of attempts at a commit that conflicts.
+const ATTEMPTS_MAX: usize = 16;
+/// How long a node waits for the leader to store a commit.
+const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// The reason for a gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GapCause {
+    /// The HSM's process ended or hung.
+    HsmKilled,
+    /// The service ended, or lost its keys, without stopping the HSM first.
+    ServiceKilled,
+    /// The HSM had no room for further totals.
+    Overflow,
+    /// Totals did not reach the log in time.
+    NotLogged,
+    /// The server or the cluster was restored, and the log lacks the uses of its original.
+    Restore,
+    /// A release that records no use may have run the cluster.
+    OlderProgram,
+}
+
+/// One process of an HSM.
+pub(crate) struct Run {
+    pub(crate) cluster: HsmClusterRecord,
+    pub(crate) hsm: String,
+    /// Random. It makes a repeated step harmless, and separates this run from a later one.
+    id: u64,
+}
+
+/// A coverage record that is being changed.
+struct Draft {
+    record: HsmCoverageRecord,
+    /// Whether the cluster had no record.
+    is_new: bool,
+    /// The gaps to log.
+    events: Vec<HsmGapRecord>,
+}
+
+impl GapCause {
+    fn gap(self, hsm: &str, from: UnixMillis, until: UnixMillis) -> HsmGapRecord {
+        let cause = match self {
+            Self::HsmKilled => "hsm-killed",
+            Self::ServiceKilled => "service-killed",
+            Self::Overflow => "overflow",
+            Self::NotLogged => "not-logged",
+            Self::Restore => "restore",
+            Self::OlderProgram => "older-program",
+        };
+        HsmGapRecord {
+            hsm: hsm.to_owned(),
+            from: from.into(),
+            until: until.max(from).into(),
+            cause: cause.to_owned(),
+        }
+    }
+}
+
+impl Run {
+    pub(crate) fn new(core: &Core, cluster: HsmClusterRecord, hsm: &str) -> Self {
+        Self {
+            cluster,
+            hsm: hsm.to_owned(),
+            id: u64::from_be_bytes(core.env.random_bytes()),
+        }
+    }
+
+    /// Stores the run as open since `start`, and logs the gap that precedes it, if there is one.
+    /// `has_history` says whether the cluster had records before this run.
+    pub(crate) async fn open(
+        &self,
+        core: &Core,
+        start: UnixMillis,
+        has_history: bool,
+    ) -> Result<(), Failure> {
+        let is_restored =
+            [Restriction::Restored, Restriction::Forked].map(|hold| core.records.is(hold));
+        let is_restored = is_restored.contains(&true);
+        update(core, &self.cluster, |draft| {
+            if draft.is_new && has_history {
+                let cause = match self.cluster.source_backup {
+                    Some(_) => GapCause::Restore,
+                    None => GapCause::OlderProgram,
+                };
+                let (from, until) = (self.cluster.created.into(), draft.record.since.into());
+                draft.events.push(cause.gap(&self.hsm, from, until));
+            }
+            if self.progress(draft).is_some() {
+                return;
+            }
+            let hsms = &mut draft.record.hsms;
+            let previous = hsms.extract_if(.., |known| known.hsm == self.hsm).next();
+            let cause = match is_restored {
+                true => GapCause::Restore,
+                false => GapCause::ServiceKilled,
+            };
+            if let Some(previous) = previous.filter(|run| is_restored || run.run.is_some()) {
+                draft.add_gap(cause.gap(&self.hsm, previous.complete_until.into(), start));
+            }
+            draft.record.hsms.push(HsmProgressRecord {
+                hsm: self.hsm.clone(),
+                run: Some(self.id),
+                complete_until: start.into(),
+            });
+        })
+        .await
+    }
+
+    /// Stores that every use before `time` is in the log or within a gap.
+    pub(crate) async fn advance(&self, core: &Core, time: UnixMillis) -> Result<(), Failure> {
+        update(core, &self.cluster, |draft| {
+            if let Some(progress) = self.progress(draft) {
+                progress.complete_until = time.into();
+            }
+        })
+        .await
+    }
+
+    /// Logs and stores a gap.
+    pub(crate) async fn add_gap(
+        &self,
+        core: &Core,
+        cause: GapCause,
+        from: UnixMillis,
+        until: UnixMillis,
+    ) -> Result<(), Failure> {
+        let gap = cause.gap(&self.hsm, from, until);
+        update(core, &self.cluster, |draft| draft.add_gap(gap.clone())).await
+    }
+
+    /// Stores the run as closed. `loss` is the cause and the start of the gap in which it ended.
+    pub(crate) async fn close(
+        &self,
+        core: &Core,
+        loss: Option<(GapCause, UnixMillis)>,
+    ) -> Result<(), Failure> {
+        let now = core.env.clock.now();
+        update(core, &self.cluster, |draft| {
+            if let Some(progress) = self.progress(draft) {
+                (progress.run, progress.complete_until) = (None, now.into());
+            }
+            if let Some((cause, from)) = loss {
+                draft.add_gap(cause.gap(&self.hsm, from, now));
+            }
+        })
+        .await
+    }
+
+    fn progress<'d>(&self, draft: &'d mut Draft) -> Option<&'d mut HsmProgressRecord> {
+        let mut hsms = draft.record.hsms.iter_mut();
+        hsms.find(|known| known.run == Some(self.id))
+    }
+}
+
+impl Draft {
+    /// Adds a gap, unless an earlier attempt has stored it. If the list is full, the coverage
+    /// begins after its oldest gap instead.
+    fn add_gap(&mut self, gap: HsmGapRecord) {
+        let HsmCoverageRecord { since, gaps, .. } = &mut self.record;
+        if gaps.contains(&gap) {
+            return;
+        }
+        if gaps.len() >= GAPS_MAX {
+            *since = gaps.remove(0).until.max(*since);
+        }
+        gaps.push(gap.clone());
+        self.events.push(gap);
+    }
+}
+
+/// Returns whether runs are stored, which they are once the upgrade from 0.7.0 is finalized.
+pub(crate) fn is_stored(core: &Core) -> Result<bool, Failure> {
+    Ok(core.records.version()? >= StoreVersion::V5)
+}
+
+/// Returns the coverage of a cluster. An open run whose progress is overdue has a gap until now.
+pub(crate) fn of(
+    core: &Core,
+    cluster: &HsmClusterRecord,
+) -> Result<Option<HsmCoverageRecord>, Failure> {
+    let Some(stored) = core
+        .records
+        .read::<HsmCoverageRecord>(&row(&cluster.storage_id))?
+    else {
+        return Ok(None);
+    };
+    let (mut record, now) = (stored.record, core.env.clock.now());
+    for progress in record.hsms.iter().filter(|progress| progress.run.is_some()) {
+        let from = progress.complete_until.into();
+        if now.since(from) > PROGRESS_AGE_MAX {
+            record
+                .gaps
+                .push(GapCause::NotLogged.gap(&progress.hsm, from, now));
+        }
+    }
+    record.gaps.sort_by_key(|gap| gap.from);
+    Ok(Some(record))
+}
+
+/// Removes the coverage of deleted clusters, and the progress of deleted and zeroized HSMs. No
+/// successor would find an open run of such an HSM, so this logs its gap.
+pub(crate) async fn sweep(core: &Core) -> Result<(), Failure> {
+    let all = core
+        .records
+        .all_readable::<HsmCoverageRecord>(Table::HsmUseCoverage)?;
+    let (clusters, now) = (core.records.all_hsm_clusters()?, core.env.clock.now());
+    for stored in &all.records {
+        let storage_id = &stored.record.storage_id;
+        let mut known = clusters.records.iter().map(|cluster| &cluster.record);
+        let cluster = known.find(|cluster| cluster.storage_id == *storage_id);
+        let Some(cluster) = cluster else {
+            if clusters.skipped == 0 {
+                let removal = Changes::default().delete(row(storage_id), stored.version);
+                core.records.commit(removal.using_reserve()).await?;
+            }
+            continue;
+        };
+        // A deleted HSM may still be handing over its totals. The built-in HSM of a development
+        // server has no entry in its cluster, and is named after it.
+        let is_over = |progress: &HsmProgressRecord| {
+            let entry = cluster.hsms.iter().find(|hsm| hsm.id == progress.hsm);
+            entry.is_none_or(|hsm| hsm.stage == HsmStage::Zeroized)
+                && progress.hsm != cluster.id
+                && now.since(progress.complete_until.into()) > PROGRESS_AGE_MAX
+        };
+        if stored.record.hsms.iter().any(is_over) {
+            update(core, cluster, |draft| {
+                let hsms = &mut draft.record.hsms;
+                let over: Vec<_> = hsms.extract_if(.., |known| is_over(known)).collect();
+                for open in over.iter().filter(|progress| progress.run.is_some()) {
+                    let from = open.complete_until.into();
+                    draft.add_gap(GapCause::ServiceKilled.gap(&open.hsm, from, now));
+                }
+            })
+            .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Applies `edit` to the coverage of `cluster`, and commits it with the audit records of its gaps.
+async fn update(
+    core: &Core,
+    cluster: &HsmClusterRecord,
+    edit: impl Fn(&mut Draft),
+) -> Result<(), Failure> {
+    let storage_id = cluster.storage_id;
+    for _ in 0..ATTEMPTS_MAX {
+        let (expect, stored) = core
+            .records
+            .read_replaceable::<HsmCoverageRecord>(&row(&storage_id))?;
+        let mut draft = Draft {
+            is_new: stored.is_none(),
+            record: stored.unwrap_or_else(|| HsmCoverageRecord {
+                storage_id,
+                since: Millis::from(core.env.clock.now()),
+                hsms: Vec::new(),
+                gaps: Vec::new(),
+            }),
+            events: Vec::new(),
+        };
+        edit(&mut draft);
+        let mut changes = Changes::default().using_reserve();
+        if is_stored(core)? {
+            changes = changes.put(row(&storage_id), expect, &draft.record);
+        } else if draft.events.is_empty() {
+            return Ok(());
+        }
+        for gap in &draft.events {
+            let event = use_events::of_gap(&core.env, cluster, gap);
+            changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
+        }
+        let commit = core.records.commit_from_any_node(changes);
+        let result = match core.nodes() {
+            None => commit.await,
+            Some(_) => timeout(NODE_COMMIT_TIME_MAX, commit)
+                .await
+                .map_err(|_| StoreError::NotLeader)?,
+        };
+        if !matches!(result, Err(Failure::Conflict)) {
+            return result;
+        }
+    }
+    Err(Cause::Contention.into())
+}
+
+fn row(storage_id: &[u8; 16]) -> Name {
+    Name::new(Table::HsmUseCoverage, &[storage_id])
+}

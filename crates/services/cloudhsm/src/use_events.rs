@@ -1,0 +1,105 @@
+//! The audit records of the uses of HSM keys, and of the gaps among them.
+
+use std::fmt::Write;
+use std::net::IpAddr;
+
+use strongroom_audit::{Outcome, Record, Resource, Value};
+use strongroom_aws::time::iso8601_millis;
+use strongroom_base::{Env, UnixMillis};
+use strongroom_core::audit::server_events;
+use strongroom_key_protocol::uses::Total;
+
+use crate::SERVICE;
+use crate::queries::ResourceName;
+use crate::records::{HsmClusterRecord, HsmGapRecord};
+
+/// The audit operation of a total of uses.
+pub const USE_OPERATION: &str = "UseHsmKey";
+/// The audit operation of a period in which uses may be missing from the log.
+pub const GAP_OPERATION: &str = "HsmUseGap";
+
+/// Returns the record of a total of allowed uses.
+pub(crate) fn of_allowed(
+    env: &Env,
+    cluster: &HsmClusterRecord,
+    hsm: &str,
+    total: &Total,
+) -> Record {
+    let object = (total.key != 0).then(|| total.key.to_string());
+    let details = [
+        ("clusterId", cluster.id.as_str()),
+        ("hsmId", hsm),
+        ("user", &total.user),
+        ("object", &object.unwrap_or_default()),
+        ("label", &label_text(&total.label)),
+        ("use", total.kind.name()),
+        ("count", &total.count.to_string()),
+        ("first", &iso8601_millis(UnixMillis(total.period.first))),
+        ("last", &iso8601_millis(UnixMillis(total.period.last))),
+        ("source", &total.source),
+    ];
+    let address = total.source.parse::<IpAddr>();
+    Record {
+        source_address: address
+            .map(|address| address.to_string())
+            .unwrap_or_default(),
+        read_only: true,
+        ..record(env, USE_OPERATION, cluster, &details)
+    }
+}
+
+/// Returns the record of a total of denied uses.
+pub(crate) fn of_denied(env: &Env, cluster: &HsmClusterRecord, hsm: &str, total: &Total) -> Record {
+    Record {
+        outcome: Outcome::Exception {
+            code: "AccessDenied".to_owned(),
+            message: "The HSM refused this use of the key.".to_owned(),
+        },
+        ..of_allowed(env, cluster, hsm, total)
+    }
+}
+
+/// Returns the record of a gap.
+pub(crate) fn of_gap(env: &Env, cluster: &HsmClusterRecord, gap: &HsmGapRecord) -> Record {
+    let details = [
+        ("clusterId", cluster.id.as_str()),
+        ("hsmId", &gap.hsm),
+        ("from", &iso8601_millis(gap.from.into())),
+        ("until", &iso8601_millis(gap.until.into())),
+        ("cause", &gap.cause),
+    ];
+    record(env, GAP_OPERATION, cluster, &details)
+}
+
+/// Returns a label as text. A byte that is not UTF-8 becomes `\xff`, and a character that could
+/// disturb a terminal or hide other text becomes `\u{1b}`.
+pub(crate) fn label_text(label: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in label.utf8_chunks() {
+        for character in chunk.valid().chars() {
+            match character {
+                '"' | '\'' | '\\' => text.push(character),
+                _ => text.extend(character.escape_debug()),
+            }
+        }
+        for byte in chunk.invalid() {
+            let _infallible = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
+
+fn record(
+    env: &Env,
+    operation: &str,
+    cluster: &HsmClusterRecord,
+    details: &[(&str, &str)],
+) -> Record {
+    let name = ResourceName::of_cluster(cluster);
+    let details = details.iter().copied().filter(|(_, text)| !text.is_empty());
+    Record {
+        resources: vec![Resource::new(name.arn())],
+        details: Some(Value::texts(details)),
+        ..server_events::event(env, SERVICE.name, operation, &name.account, name.region)
+    }
+}
