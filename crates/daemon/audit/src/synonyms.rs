@@ -65,9 +65,12 @@ pub struct Synonyms {
     /// Whether one of those sessions belongs to another account.
     #[cbor(n(5), default)]
     pub has_foreign_session: bool,
-    /// Whether the resource is a bucket or belongs to an HSM, some of whose uses leave no record.
+    /// Whether the resource is a bucket, some of whose uses leave no record.
     #[cbor(n(6), default)]
     pub has_unrecorded_uses: bool,
+    /// Whether the search names an HSM's cluster, key or user.
+    #[cbor(n(7), default)]
+    pub concerns_hsm: bool,
 }
 
 impl Synonyms {
@@ -92,6 +95,7 @@ impl Synonyms {
         self.sessions.append(&mut other.sessions);
         self.has_foreign_session |= other.has_foreign_session;
         self.has_unrecorded_uses |= other.has_unrecorded_uses;
+        self.concerns_hsm |= other.concerns_hsm;
         if other.is_empty() {
             return;
         }
@@ -145,6 +149,10 @@ impl Link {
                 resources(record, "key"),
             ),
             ("kms", _) => (vec![alias_arn(record)?], resources(record, "key")),
+            ("cloudhsm", _) => (
+                vec![record.hsm_detail("label")?.to_owned()],
+                vec![record.hsm_object()?],
+            ),
             ("kmip", _) => (
                 texts(record.additional.as_ref(), &["objectNames"]),
                 resources(record, "object"),

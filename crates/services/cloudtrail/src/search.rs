@@ -5,6 +5,7 @@
 
 mod former_keys;
 mod gap;
+mod hsm_gaps;
 mod iam_changes;
 mod sessions;
 mod starts;
@@ -40,6 +41,7 @@ use crate::history::{Cursor, Found, Lookups, Query, Uses, decode_token, encode_t
 use crate::recent_changes::log_recent_changes;
 pub use former_keys::{FormerKeys, HistoryGap, former_keys};
 pub use gap::{Gap, SESSION_MAX, Scope};
+pub use hsm_gaps::HsmGaps;
 pub use iam_changes::{IamChange, IamChanges, iam_changes};
 pub use sessions::{Sessions, sessions_of};
 pub use starts::{Start, Starter, Starts, starts};
@@ -93,6 +95,7 @@ pub async fn page(
         asked: asked(call, input),
         filter: filter(input),
         gaps: BTreeSet::new(),
+        hsm_gaps: BTreeSet::new(),
         pruned_before: None,
         uses: Uses::default(),
     };
@@ -134,6 +137,7 @@ pub async fn page(
         if found.is_empty() {
             search.gaps.extend(Gap::of_empty_result(&search.filter));
         }
+        search.find_hsm_gaps(start, end).await?;
     }
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
@@ -150,6 +154,8 @@ struct Search<'c> {
     asked: Vec<u8>,
     filter: Filter,
     gaps: BTreeSet<Gap>,
+    /// The descriptions of the periods in which uses of HSM keys may be missing.
+    hsm_gaps: BTreeSet<String>,
     pruned_before: Option<UnixMillis>,
     uses: Uses,
 }
@@ -247,6 +253,35 @@ impl Search<'_> {
         if self.gaps.is_empty() {
             self.gaps.extend(gap(self));
         }
+        Ok(())
+    }
+
+    /// Notes the periods between `start` and `end` in which the uses that it seeks may be missing.
+    async fn find_hsm_gaps(&mut self, start: UnixMillis, end: UnixMillis) -> Result<(), Failure> {
+        let Some(filter) = self.filter.of_hsm_gaps() else {
+            return Ok(());
+        };
+        let (mut gaps, mut position) = (HsmGaps::new(start..=end), None::<String>);
+        for _ in 0..RESOLVING_PAGES_MAX {
+            let query = Query {
+                start,
+                ..self.whole_history(filter.clone())
+            };
+            let (found, next) = self
+                .read(query, position.as_deref(), RESOLVING_PAGE_SIZE)
+                .await?;
+            for event in &found {
+                gaps.add(&event.json);
+            }
+            position = next;
+            if position.is_none() {
+                break;
+            }
+        }
+        if position.is_some() {
+            gaps.add_unread();
+        }
+        self.hsm_gaps = gaps.into_reasons();
         Ok(())
     }
 
@@ -393,8 +428,14 @@ impl Search<'_> {
             Some(carried) => format!("{position}.{carried}"),
             None => position,
         });
-        let reasons = TextList(self.gaps.iter().map(|gap| gap.message().into()).collect());
-        let is_incomplete = !self.gaps.is_empty();
+        let reasons = self.gaps.iter().map(|gap| gap.message().to_owned());
+        let reasons = TextList(
+            reasons
+                .chain(take(&mut self.hsm_gaps))
+                .map(Into::into)
+                .collect(),
+        );
+        let is_incomplete = !reasons.0.is_empty();
         SearchEventsResponse {
             replica_arns: None,
             notes: None,

@@ -1,6 +1,6 @@
 //! Searches the logs in a data folder, without the store: selects the logs, and says what they lack.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::{Path, PathBuf};
 
@@ -20,7 +20,7 @@ use strongroom_core::unsealed::standbys;
 use strongroom_service_cloudtrail::copies::archived;
 use strongroom_service_cloudtrail::copies::registry::EXPIRED;
 use strongroom_service_cloudtrail::history::forward::{ForwardScan, SESSIONS_MAX};
-use strongroom_service_cloudtrail::search::{Gap, SESSION_MAX, Scope};
+use strongroom_service_cloudtrail::search::{Gap, HsmGaps, SESSION_MAX, Scope};
 
 use super::listing::{Listing, OtherNodes};
 use super::{copies, segments};
@@ -216,6 +216,10 @@ pub(super) fn search(
         }
         _ => false,
     };
+    let linked = listing.paths(linked);
+    coverage
+        .gaps
+        .extend(hsm_gaps(&mut scan, &linked, &filter, region, period)?);
     coverage.gaps.extend(unfetched_periods(&scan));
     let lacks_standby = archived::lacks_standby(
         &audit_folder(data),
@@ -240,6 +244,29 @@ pub(super) fn search(
         .gaps
         .extend(listing.is_replaced().then(|| REPLACED.to_owned()));
     Ok(coverage)
+}
+
+/// Returns a message for each part of `period` in which the HSM uses that `filter` seeks may be missing.
+fn hsm_gaps(
+    scan: &mut ForwardScan<'_>,
+    listed: &[PathBuf],
+    filter: &Filter,
+    region: Option<&Region>,
+    period: &RangeInclusive<UnixMillis>,
+) -> Result<BTreeSet<String>, BoxError> {
+    let mut gaps = HsmGaps::new(period.clone());
+    if let Some(filter) = filter.of_hsm_gaps() {
+        let since_start = *period.start()..=UnixMillis(i64::MAX);
+        scan.scan(listed, &filter, &since_start, |record| {
+            for event in cloudtrail::events(record) {
+                if filter.matches(&event) && region.is_none_or(|region| *region == record.region) {
+                    gaps.add(&event.json());
+                }
+            }
+            ControlFlow::<()>::Continue(())
+        })?;
+    }
+    Ok(gaps.into_reasons())
 }
 
 /// Returns when a copy of a server was last put into service, according to these segments.

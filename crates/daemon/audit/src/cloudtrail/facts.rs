@@ -93,7 +93,9 @@ impl Filter {
             return BTreeSet::new();
         }
         // A failed call can have any text in place of an ID.
-        let identifies = event.is_success() && !is_label && has(&|name| name.kind != "alias");
+        // Every event of an HSM key has its label, so that label needs no link.
+        let needs_link = is_label && event.record.hsm_detail("label").is_none();
+        let identifies = event.is_success() && !needs_link && has(&|name| name.kind != "alias");
         // Serial numbers have no hyphen. ACM and Private CA share them.
         let is_random = identifies
             && wanted.contains('-')

@@ -157,11 +157,6 @@ impl Filter {
         (session != person).then(|| format!("{host}{session}"))
     }
 
-    pub(super) fn handle_spelling(&self) -> Option<String> {
-        let digits = self.resource.as_ref()?.strip_prefix("0x")?;
-        Some(u64::from_str_radix(digits, 16).ok()?.to_string())
-    }
-
     /// Returns the synonyms and facts that `event` reveals and this filter lacks.
     pub fn synonyms_in(&self, event: &Event<'_>) -> Synonyms {
         if !self.needs_synonyms() {
@@ -170,8 +165,8 @@ impl Filter {
         let link = Link::of(event.record).unwrap_or_default();
         let mut synonyms = Synonyms {
             facts: self.facts_in(event, &link.labels),
-            has_unrecorded_uses: !self.synonyms.has_unrecorded_uses
-                && self.names_partly_logged(event),
+            has_unrecorded_uses: !self.synonyms.has_unrecorded_uses && self.names_bucket(event),
+            concerns_hsm: !self.synonyms.concerns_hsm && self.names_hsm(event),
             ..self.session_in(event).unwrap_or_default()
         };
         if matches!(
@@ -186,13 +181,10 @@ impl Filter {
         synonyms
     }
 
-    /// Returns whether `event` shows that the resource is a bucket, or an HSM's cluster or key.
-    fn names_partly_logged(&self, event: &Event<'_>) -> bool {
-        let is_hsm = event.record.service == "cloudhsm";
+    /// Returns whether `event` shows that the resource is a bucket.
+    fn names_bucket(&self, event: &Event<'_>) -> bool {
         self.resource.is_some()
-            && event.has_resource(&|name| {
-                (name.kind == "bucket" || is_hsm && name.kind != "backup") && self.is_resource(name)
-            })
+            && event.has_resource(&|name| name.kind == "bucket" && self.is_resource(name))
     }
 
     /// Returns whether it selects `event`.
@@ -291,7 +283,7 @@ impl Filter {
         self.principals().any(|wanted| name.matches(wanted))
     }
 
-    fn is_resource(&self, name: Name<'_>) -> bool {
+    pub(super) fn is_resource(&self, name: Name<'_>) -> bool {
         self.resources().any(|wanted| name.matches(wanted))
     }
 }

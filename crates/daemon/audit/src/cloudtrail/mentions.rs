@@ -64,10 +64,6 @@ impl Event<'_> {
         };
         let session = identity.session.as_ref();
         let issuer = session.and_then(|session| session.federated_by.as_ref());
-        let hsm = record
-            .details
-            .as_ref()
-            .filter(|_| record.service == "cloudhsm");
         let names = [
             Some(identity.arn.as_str()),
             self.access_key_id(),
@@ -76,7 +72,7 @@ impl Event<'_> {
             issuer.map(|issuer| issuer.arn.as_str()),
             issuer.map(|issuer| issuer.principal_id.as_str()),
         ];
-        let hsm_user = hsm.and_then(|details| details.get("user")?.as_text());
+        let hsm_user = record.hsm_detail("user");
         let people = [self.signed_in_as().map(Name::of), hsm_user.map(Name::plain)];
         names.into_iter().flatten().map(Name::of).any(test)
             || people
@@ -167,6 +163,9 @@ impl Event<'_> {
             .map(Name::of)
             .any(test)
             || self.has_asset(test)
+            || record
+                .hsm_object()
+                .is_some_and(|name| test(Name::plain(&name)))
             || values
                 .into_iter()
                 .flatten()
@@ -268,7 +267,7 @@ fn kind_in(service: &str, member: &str) -> Option<&'static str> {
         (_, "userName" | "newUserName") => "user",
         // Every key has a policy named `default`.
         ("kms", "policyName") => return None,
-        ("cloudhsm", "object") | ("kms" | "sts", "name") | ("strongroom", "slot") => "",
+        ("cloudhsm", "label" | "object") | ("kms" | "sts", "name") | ("strongroom", "slot") => "",
         (
             _,
             "arn"

@@ -12,6 +12,7 @@ use strongroom_crypto::digest::sha256;
 use super::dictionary::Dictionary;
 use super::seen::Seen;
 use super::{PayloadKind, take_frame};
+use crate::cloudtrail::USE_HSM_KEY;
 use crate::cloudtrail::sessions::{STARTING_OPERATIONS, starter_hashes};
 use crate::name::{OBJECT_CONTEXT, bucket_of, hashes, is_unsearched};
 use crate::record::items::{self, Item};
@@ -198,7 +199,9 @@ impl Summary {
                 self.flags |= FAILURE;
             }
             self.add_hashes(starter_hashes(&record).into_iter().map(u32::swap_bytes));
-            for label in Link::of(&record).iter().flat_map(|link| &link.labels) {
+            // As with an alias, a mere use is not listed, or resolving a label would read them all.
+            let link = Link::of(&record).filter(|_| operation != USE_HSM_KEY);
+            for label in link.iter().flat_map(|link| &link.labels) {
                 self.add_hashes(label_hashes(label));
             }
         }

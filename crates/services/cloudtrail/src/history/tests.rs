@@ -15,6 +15,7 @@ use super::scan::RUN_RECORDS;
 use super::selection::SORTED_MAX;
 use super::*;
 
+mod hsm_keys;
 mod search;
 
 const ACCOUNT: &str = "111122223333";

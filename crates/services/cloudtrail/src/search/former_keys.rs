@@ -101,6 +101,7 @@ async fn history(call: &Call<'_>, arn: &str) -> Result<(Vec<String>, UnixMillis)
             ..Filter::default()
         },
         gaps: BTreeSet::new(),
+        hsm_gaps: BTreeSet::new(),
         pruned_before: None,
         uses: Uses::default(),
     };

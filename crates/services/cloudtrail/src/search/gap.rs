@@ -124,7 +124,7 @@ impl Gap {
                 "This principal assumed a role of another account, whose history has the calls of that session. Search there for the principal's unique ID, or ask an operator to search on the server."
             }
             Self::UnrecordedUse => {
-                "Some uses are not recorded. A call on an object appears only as its call of KMS, unless a trail selects data events, which are in the trail's files. An HSM logs logins and changes, but not the use of its keys."
+                "Some uses are not recorded. A call on an object appears only as its call of KMS, unless a trail selects data events, which are in the trail's files."
             }
             Self::TooManySynonyms => {
                 "Too many resources or sessions have had this name. Search for one ARN at a time."
@@ -133,7 +133,7 @@ impl Gap {
                 "The history of this name could not be followed to its end. Search for one ARN at a time."
             }
             Self::UnknownName => {
-                "No call in this log has used this name. Check its spelling and Region, or search for the resource's current ARN. If this is that ARN, the log has no call on the resource. The labels of HSM keys are not logged: search for the key's reference."
+                "No call in this log has used this name. Check its spelling and Region, or search for the resource's current ARN. If this is that ARN, the log has no call on the resource."
             }
             Self::UnknownPrincipal => {
                 "No call was made under this name in this log. Check its spelling and Region. For a renamed user, search for the current name; for another account's user or role, search for that account's ID. Otherwise, it has made no call that this log records."

@@ -54,6 +54,7 @@ pub async fn iam_changes(
         asked: GLOBAL_SOURCE.as_bytes().to_vec(),
         filter: filter.clone(),
         gaps: BTreeSet::new(),
+        hsm_gaps: BTreeSet::new(),
         pruned_before: None,
         uses: Uses::default(),
     };

@@ -41,6 +41,7 @@ pub async fn sessions_of(call: &Call<'_>, user_id: &str) -> Result<Sessions, Fai
             ..Filter::default()
         },
         gaps: BTreeSet::new(),
+        hsm_gaps: BTreeSet::new(),
         pruned_before: None,
         uses: Uses::default(),
     };

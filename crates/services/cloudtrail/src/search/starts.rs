@@ -106,6 +106,7 @@ impl Starts {
             asked: Vec::new(),
             filter: filter.clone(),
             gaps: BTreeSet::new(),
+            hsm_gaps: BTreeSet::new(),
             pruned_before: None,
             uses: Uses::default(),
         };

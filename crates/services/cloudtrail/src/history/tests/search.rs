@@ -17,7 +17,7 @@ fn arn(service: &str, resource: &str) -> String {
     format!("arn:aws:{service}:{REGION}:{ACCOUNT}:{resource}")
 }
 
-fn call(number: u64) -> Record {
+pub(super) fn call(number: u64) -> Record {
     let mut record = record(0);
     record.event_id = uuid_of_hash(u128::from(number).to_le_bytes());
     record.time = UnixMillis(i64::try_from(number).unwrap());
@@ -64,7 +64,7 @@ fn random_call(seed: u64, number: u64) -> Record {
 }
 
 /// Writes closed segments with dictionaries, and an empty open one.
-fn log_of(records: &[Record]) -> Log {
+pub(super) fn log_of(records: &[Record]) -> Log {
     let mut log = Log::new();
     let size = usize::try_from(RECORDS_PER_SEGMENT).unwrap();
     for (number, records) in (1..).zip(records.chunks(size).chain([&records[..0]])) {
@@ -82,7 +82,7 @@ fn log_of(records: &[Record]) -> Log {
 }
 
 /// A segment is summarized only after the file system's clock has advanced.
-fn summarize(log: &Log, segment: u64) {
+pub(super) fn summarize(log: &Log, segment: u64) {
     let file = StoredSegment::open(&log.segment(segment)).unwrap();
     assert!((0..1_000_000).any(|_| index::summarize(&file).is_ok()));
 }

@@ -1,0 +1,82 @@
+//! How a search finds the events of an HSM's keys, and the gaps in the record of their uses.
+//!
+//! A label is neither unique nor permanent, and a handle is unique only in its cluster. A label
+//! therefore leads to the name `CLUSTER/HANDLE` of each key that has had it.
+
+use super::{Event, Filter};
+use crate::name::Name;
+use crate::record::Record;
+use crate::synonyms::Synonyms;
+
+/// The operation of a total of the uses of an HSM key.
+pub const USE_HSM_KEY: &str = "UseHsmKey";
+/// The operation of a period in which such uses may be missing from the log.
+pub const HSM_USE_GAP: &str = "HsmUseGap";
+
+const SERVICE: &str = "cloudhsm";
+const CLUSTER_PREFIX: &str = "cluster-";
+
+impl Record {
+    /// Returns a detail of an HSM's event.
+    pub fn hsm_detail(&self, name: &str) -> Option<&str> {
+        let details = self.details.as_ref().filter(|_| self.service == SERVICE)?;
+        details.get(name)?.as_text()
+    }
+
+    /// Returns `CLUSTER/HANDLE` for an event of an HSM's key or other object.
+    pub(crate) fn hsm_object(&self) -> Option<String> {
+        let (cluster, handle) = (self.hsm_detail("clusterId")?, self.hsm_detail("object")?);
+        Some(format!("{cluster}/{handle}"))
+    }
+}
+
+impl Filter {
+    /// Returns the filter for the gaps that can hide events from this one, whose names must have
+    /// been resolved. A search that asks for neither an HSM's names nor its uses has none.
+    pub fn of_hsm_gaps(&self) -> Option<Self> {
+        let is_use = |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY);
+        let seeks_uses = self.operations.iter().any(is_use)
+            || self.operations.is_empty() && self.synonyms.concerns_hsm;
+        if !seeks_uses || self.request.is_some() {
+            return None;
+        }
+        // Without a cluster among its names, the search concerns every cluster.
+        let mut clusters = self
+            .resources()
+            .filter_map(|name| Name::of(name).id.split('/').next())
+            .filter(|id| id.starts_with(CLUSTER_PREFIX))
+            .map(str::to_owned);
+        Some(Self {
+            operations: vec![HSM_USE_GAP.to_owned()],
+            resource: clusters.next(),
+            synonyms: Synonyms {
+                resources: clusters.collect(),
+                ..Synonyms::default()
+            },
+            ..Self::default()
+        })
+    }
+
+    /// Returns a key's reference as the log has it, in decimal, and after its cluster if it has one.
+    pub(super) fn handle_spelling(&self) -> Option<String> {
+        let (cluster, digits) = self.resource.as_ref()?.split_once("0x")?;
+        let handle = u64::from_str_radix(digits, 16).ok()?;
+        (cluster.is_empty() || cluster.starts_with(CLUSTER_PREFIX) && cluster.ends_with('/'))
+            .then(|| format!("{cluster}{handle}"))
+    }
+
+    /// Returns whether `event` shows that the resource is a cluster or belongs to one. In a search
+    /// without a resource, it asks whether the principal is an HSM user.
+    pub(super) fn names_hsm(&self, event: &Event<'_>) -> bool {
+        let record = event.record;
+        if self.resource.is_none() {
+            let user = record.hsm_detail("user");
+            return user.is_some_and(|user| self.is_principal(Name::plain(user).in_any_case()));
+        }
+        let is_of_key = record.hsm_detail("label").is_some();
+        record.service == SERVICE
+            && event.has_resource(&|name| {
+                (is_of_key || name.kind != "backup") && self.is_resource(name)
+            })
+    }
+}

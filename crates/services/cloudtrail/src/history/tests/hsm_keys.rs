@@ -1,0 +1,120 @@
+//! Searches for the keys of HSMs, and for the gaps in the record of their uses.
+
+use std::ops::ControlFlow;
+
+use strongroom_audit::Identity;
+use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY, events};
+use strongroom_aws::time::iso8601;
+
+use super::search::{call, log_of};
+use super::*;
+use crate::history::forward::ForwardScan;
+use crate::search::HsmGaps;
+
+const FIRST: &str = "cluster-aaaaaaaaaaa";
+const SECOND: &str = "cluster-bbbbbbbbbbb";
+
+/// Each record's time is its number.
+fn records() -> Vec<Record> {
+    let (from, until) = (iso8601(UnixMillis(2000)), iso8601(UnixMillis(4000)));
+    let gap = [("from", &*from), ("until", &*until), ("cause", "killed")];
+    let of_key = |handle, label, user| [("object", handle), ("label", label), ("user", user)];
+    let events = [
+        (1, "CN_GENERATE_KEY", FIRST, of_key("26", "old", "ann")),
+        (2, USE_HSM_KEY, FIRST, of_key("26", "old", "ann")),
+        (3, "CN_MODIFY_OBJECT", FIRST, of_key("26", "new", "ann")),
+        (4, USE_HSM_KEY, FIRST, of_key("26", "new", "bob")),
+        (5, USE_HSM_KEY, FIRST, of_key("27", "backup-key", "ann")),
+        (6, USE_HSM_KEY, SECOND, of_key("26", "other", "cem")),
+        (9000, HSM_USE_GAP, FIRST, gap),
+    ];
+    Vec::from(events.map(|(number, operation, cluster, details)| Record {
+        service: "cloudhsm".to_owned(),
+        operation: operation.to_owned(),
+        identity: Identity::internal(),
+        details: Some(Value::texts(
+            details.into_iter().chain([("clusterId", cluster)]),
+        )),
+        ..call(number)
+    }))
+}
+
+/// Resolves the names of `filter`. Returns the numbers of its events in the whole log, and of its
+/// gaps in `period`.
+fn search(log: &Log, mut filter: Filter, (start, end): (i64, i64)) -> (Vec<i64>, usize) {
+    let segments = strongroom_core::audit::log::segments(log.path()).unwrap();
+    let segments = Vec::from_iter(segments.into_iter().map(|(_, path)| path));
+    let mut progress = |_| {};
+    let mut scan = ForwardScan::new(&mut progress);
+    scan.resolve(&segments, &mut filter).unwrap();
+    let mut select = |filter: &Filter| {
+        let (mut found, always) = (Vec::new(), UnixMillis(0)..=UnixMillis(i64::MAX));
+        let visit = |record: &Record| {
+            let events = events(record).into_iter();
+            let events = events.filter(|event| filter.matches(event));
+            found.extend(events.map(|event| (event.time().0, event.json())));
+            ControlFlow::<()>::Continue(())
+        };
+        scan.scan(&segments, filter, &always, visit).unwrap();
+        found
+    };
+    let numbers = select(&filter).iter().map(|(number, _)| *number).collect();
+    let mut gaps = HsmGaps::new(UnixMillis(start)..=UnixMillis(end));
+    for (_, event) in filter.of_hsm_gaps().iter().flat_map(select) {
+        gaps.add(&event);
+    }
+    (numbers, gaps.into_reasons().len())
+}
+
+fn of_key(name: &str) -> Filter {
+    Filter {
+        resource: Some(name.to_owned()),
+        ..Filter::default()
+    }
+}
+
+#[test]
+fn a_label_finds_its_key_under_every_label_and_in_no_other_cluster() {
+    let log = log_of(&records());
+    super::search::summarize(&log, 1);
+    for (name, numbers, gaps) in [
+        ("old", vec![1, 2, 3, 4], 1),
+        ("new", vec![1, 2, 3, 4], 1),
+        ("backup-key", vec![5], 1),
+        ("other", vec![6], 0),
+        ("New", vec![], 0),
+        ("0x000000000000001a", vec![1, 2, 3, 4, 6], 1),
+        ("cluster-bbbbbbbbbbb/0x1a", vec![6], 0),
+        (SECOND, vec![6], 0),
+    ] {
+        let found = search(&log, of_key(name), (0, 5000));
+        assert_eq!(found, (numbers, gaps), "{name}");
+    }
+}
+
+#[test]
+fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
+    let log = log_of(&records());
+    let of_user = Filter {
+        principal: Some("Bob".to_owned()),
+        ..Filter::default()
+    };
+    let with_operation = |name: &str, filter: Filter| Filter {
+        operations: vec![name.to_owned()],
+        ..filter
+    };
+    for (filter, period, gaps) in [
+        (of_key("new"), (0, 1999), 0),
+        (of_key("new"), (0, 2000), 1),
+        (of_key("new"), (2500, 3000), 1),
+        (of_key("new"), (4000, 5000), 1),
+        (of_key("new"), (5000, 10_000), 0),
+        (of_user, (0, 5000), 1),
+        (with_operation("CN_LOGIN", of_key("new")), (0, 5000), 0),
+        (with_operation(USE_HSM_KEY, Filter::default()), (0, 5000), 1),
+        (Filter::default(), (0, 5000), 0),
+    ] {
+        let (_, found) = search(&log, filter.clone(), period);
+        assert_eq!(found, gaps, "{filter:?} {period:?}");
+    }
+}
