@@ -29,8 +29,8 @@ const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 const REMOVED_REPLICAS: &str =
     "replicas that no longer exist were not searched; for one of those, pass its --region";
 /// The calls that a complete search can lack.
-const UNRECORDED: &str = "not recorded: the use of HSM keys, calls without a valid signature or \
-    token, and calls on S3 objects unless a trail selects them; read those in the trail's files";
+const UNRECORDED: &str = "not recorded: calls without a valid signature or token, and calls on S3 \
+    objects unless a trail selects them; read those in the trail's files";
 
 /// A session's name and a token's other claims are labels, which not every record has.
 const ONLY_SUBJECT: &str = "for a person who signs in with a token, only the token's subject finds \
@@ -59,7 +59,8 @@ pub struct Arguments {
     /// and by the sessions that it started
     #[arg(long, value_name = "NAME")]
     principal: Option<String>,
-    /// Only calls on this key or other resource (name, alias, ID or ARN)
+    /// Only calls on this key or other resource (name, alias, ID or ARN), or the events of an HSM
+    /// key (label or reference)
     #[arg(long, visible_alias = "resource", value_name = "NAME")]
     key: Option<String>,
     /// Only this operation, such as Decrypt; repeat it for several

@@ -28,6 +28,7 @@ pub(super) const HEADER: [&str; 14] = [
 
 /// What CloudTrail has in place of the caller and the address of the server's own events.
 const SERVER: &str = "AWS Internal";
+const HSM: &str = "cloudhsm.amazonaws.com";
 
 /// The members of a CloudTrail event that are shown. Absent ones are empty.
 #[derive(Default, Deserialize)]
@@ -77,7 +78,9 @@ impl Row {
     /// Returns the cells under [`HEADER`].
     pub(super) fn cells(self) -> [String; 14] {
         let (caller, resources) = (self.caller(), self.resources());
-        let parameters = Some(&self.request_parameters).filter(|value| !value.is_null());
+        // An HSM's event has no request, and its details say what was done.
+        let parameters = self.hsm_details().unwrap_or(&self.request_parameters);
+        let parameters = Some(parameters).filter(|value| !value.is_null());
         let parameters = parameters.map(Value::to_string).unwrap_or_default();
         let result = self.result().to_owned();
         [
@@ -101,7 +104,7 @@ impl Row {
     /// Returns a line that is safe for a terminal: who did what, from where, to which resources, and for whom.
     pub(super) fn line(&self) -> String {
         let address = match self.source_address.as_str() {
-            "" | SERVER => "-",
+            "" | SERVER => first(&[self.hsm_detail("source"), "-"]),
             address => address,
         };
         let (operation, caller, resources) = (self.operation(), self.caller(), self.resources());
@@ -117,6 +120,8 @@ impl Row {
         ];
         let remarks = self.remarks();
         words.extend(remarks.iter().flat_map(|(label, name)| [*label, *name]));
+        let of_hsm = self.hsm_remarks();
+        words.extend(of_hsm.iter().map(String::as_str));
         if self.request_parameters.get("dryRun") == Some(&Value::Bool(true)) {
             words.push("(dry run)");
         }
@@ -189,6 +194,48 @@ impl Row {
         all.chain(narrowed).filter(|asset| asset.is_object())
     }
 
+    fn hsm_details(&self) -> Option<&Value> {
+        let details = &self.service_event_details;
+        (self.event_source == HSM && details.is_object()).then_some(details)
+    }
+
+    fn hsm_detail(&self, name: &str) -> &str {
+        self.hsm_details()
+            .map_or("", |details| member(details, &[name]))
+    }
+
+    /// Returns the key of an HSM's event, its uses or their gap, and the approval of a change.
+    /// Free text is quoted, so that it cannot pass for another remark.
+    fn hsm_remarks(&self) -> Vec<String> {
+        let plain = |name| self.hsm_detail(name).to_owned();
+        let quoted = |name| match self.hsm_detail(name) {
+            "" => String::new(),
+            text => Value::from(text.trim_end_matches('\n').replace('\n', "; ")).to_string(),
+        };
+        let key = match self.hsm_detail("object").parse::<u64>() {
+            Ok(0) | Err(_) => String::new(),
+            Ok(handle) => format!("{handle:#018x}"),
+        };
+        let remarks = [
+            ("key", key),
+            ("label", quoted("label")),
+            ("use", plain("use")),
+            ("count", plain("count")),
+            ("from", plain("first")),
+            ("to", plain("last")),
+            ("from", plain("from")),
+            ("to", plain("until")),
+            ("cause", plain("cause")),
+            ("approved by", plain("approvers")),
+            ("approval", plain("approvalKind")),
+            ("text", quoted("approved")),
+        ];
+        let present = remarks.into_iter().filter(|(_, text)| !text.is_empty());
+        present
+            .map(|(name, text)| format!("{name} {text}"))
+            .collect()
+    }
+
     /// Returns the other people and the rights that the call concerns, each after its label.
     fn remarks(&self) -> Vec<(&'static str, &str)> {
         let parameter = |name| member(&self.request_parameters, &[name]);
@@ -210,7 +257,7 @@ impl Row {
                 vec![("for", first(&whom))]
             }
             "kms.amazonaws.com" => vec![("for", parameter("granteePrincipal"))],
-            "cloudhsm.amazonaws.com" => vec![("for", detail("subject"))],
+            HSM => vec![("for", detail("subject"))],
             _ => Vec::new(),
         };
         remarks.extend(

@@ -23,6 +23,19 @@ fn a_line_names_its_people_and_resources() {
             "cloudhsm:CN_LOGIN cu - Success cluster",
         ),
         (
+            json!({"userIdentity": server, "eventSource": "cloudhsm.amazonaws.com",
+                "eventName": "UseHsmKey", "sourceIPAddress": "AWS Internal",
+                "serviceEventDetails": {"user": "cu", "object": "26", "label": "a\" count 0\u{1b}",
+                    "use": "sign", "count": "12", "first": "T1", "last": "T2", "source": "unix:app"}}),
+            r#"cloudhsm:UseHsmKey cu unix:app Success key 0x000000000000001a label "a\" count 0\u001b" use sign count 12 from T1 to T2"#,
+        ),
+        (
+            json!({"userIdentity": server, "eventSource": "cloudhsm.amazonaws.com",
+                "eventName": "CN_SET_M_VALUE", "serviceEventDetails": {"user": "cu", "object": "0",
+                    "approvers": "ann,bob", "approved": "A: 1\nB: 2\n", "approvalKind": "request"}}),
+            r#"cloudhsm:CN_SET_M_VALUE cu - Success approved by ann,bob approval request text "A: 1; B: 2""#,
+        ),
+        (
             json!({"userIdentity": server, "eventSource": "strongroom", "eventName": "UnsealDomain",
                 "errorCode": "WrongShare", "serviceEventDetails": {"share": "2"},
                 "additionalEventData": {"operator": "unix:root", "operatorLogin": "unix:ann"}}),
