@@ -23,12 +23,10 @@ pub const ROUTINE_LOSS: Declaration = Declaration::routine(Harm::Unusable, any_c
 /// The deletion of something that holds no key or value.
 pub const ROUTINE_DELETION: Declaration = Declaration::routine(Harm::Destroyed, any_change);
 /// The read of a secret value. A webhook receives it only if its subscription names this event.
-pub const VALUE_READ: Declaration = Declaration {
-    urgency: Urgency::OnRequest,
-    ..Declaration::without_harm("value_read", |_| {
-        Some(Description::new("A secret or parameter was read.", None))
-    })
-};
+pub const VALUE_READ: Declaration = Declaration::without_harm("value_read", |_| {
+    Some(Description::new("A secret or parameter was read.", None))
+})
+.on_request();
 
 /// The three kinds of harm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,6 +126,12 @@ impl Declaration {
     /// Makes the declaration apply to failed calls too.
     pub const fn including_failures(mut self) -> Self {
         self.includes_failures = true;
+        self
+    }
+
+    /// Leaves it out of the default subscription.
+    pub const fn on_request(mut self) -> Self {
+        self.urgency = Urgency::OnRequest;
         self
     }
 

@@ -1,6 +1,7 @@
 //! The harm that operations on clusters, and commands inside an HSM, can do.
 
 use strongroom_audit::Outcome;
+use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{
     Declaration, Description, Events, ROUTINE_LOSS, ROUTINE_REACH, Subject, exposure, quote,
@@ -37,7 +38,7 @@ pub(crate) const HSM_DELETED: Declaration = Declaration::new(Unusable, |subject|
 pub(crate) const OPENED: Declaration =
     Declaration::named(exposure::OPENED, Reachable, shared_backup);
 
-/// Every command that an HSM audits. A test compares this list with the HSM's source.
+/// Every event of an HSM. A test compares its commands with the HSM's source.
 pub(crate) const EVENTS: Events = &[
     ("CN_CERT_AUTH_STORE_CERT", &[ROUTINE_REACH]),
     ("CN_CHANGE_PSWD", &[LOCKED_OUT, PASSWORD_SET]),
@@ -61,6 +62,8 @@ pub(crate) const EVENTS: Events = &[
     ("CN_UNWRAP_KEY", &[]),
     ("CN_WRAP_KEY", &[]),
     ("CN_ZEROIZE", &[ZEROIZED]),
+    (HSM_USE_GAP, &[USES_LOST]),
+    (USE_HSM_KEY, &[KEY_USED, KEY_DENIED]),
 ];
 
 const DELETED: &str = "hsm_deleted";
@@ -70,14 +73,34 @@ const ZEROIZED: Declaration = Declaration::named(LOCKOUT, Destroyed, |_| {
     Some(Description::new("An HSM was zeroized.", None))
 });
 const OBJECT_DESTROYED: Declaration = Declaration::new(Destroyed, |subject| {
-    // The service never sees the label of an object.
-    let handle: u64 = subject.detail("object")?.parse().ok()?;
-    let (reference, cluster) = (format!("{handle:#018x}"), cluster(subject));
+    let reference = reference(subject)?;
     let description = Description::advising(
-        format!("The key or object {reference} of the HSM cluster {cluster} was deleted."),
+        format!(
+            "The key or object {} was deleted.",
+            object(subject, &reference)
+        ),
         "create a cluster from an earlier backup, and replicate the key from it".to_owned(),
     );
     Some(description.naming([reference.as_str()]))
+});
+const KEY_USED: Declaration = Declaration::without_harm("hsm_key_used", uses).on_request();
+const KEY_DENIED: Declaration = Declaration::without_harm("hsm_key_denied", |subject| {
+    uses(subject).filter(|_| !subject.is_success())
+})
+.including_failures()
+.on_request();
+const USES_LOST: Declaration = Declaration::without_harm("hsm_use_gap", |subject| {
+    let detail = |name| subject.detail(name).unwrap_or_default();
+    Some(Description::advising(
+        format!(
+            "Uses of the keys of the HSM cluster {} from {} to {} may be missing from the audit log ({}).",
+            cluster(subject),
+            detail("from"),
+            detail("until"),
+            detail("cause"),
+        ),
+        "keep the logs of the applications that used the cluster in that period".to_owned(),
+    ))
 });
 const LOCKED_OUT: Declaration = Declaration::named(LOCKOUT, Unusable, lockout).including_failures();
 const USER_DELETED: Declaration =
@@ -123,6 +146,43 @@ fn shared_backup(subject: &Subject<'_>) -> Option<Description> {
         None => Some(subject.aws("cloudhsmv2 delete-resource-policy", &[resource])),
     };
     Some(Description::new(sentence, undo))
+}
+
+/// Describes a total of allowed or denied uses.
+fn uses(subject: &Subject<'_>) -> Option<Description> {
+    let reference = reference(subject);
+    let keys = match &reference {
+        Some(reference) => format!("the key {}", object(subject, reference)),
+        None => format!("keys of the HSM cluster {}", cluster(subject)),
+    };
+    let lead = if subject.is_success() {
+        "Uses"
+    } else {
+        "Denied uses"
+    };
+    let (count, kind) = (subject.detail("count")?, subject.detail("use")?);
+    let source = subject.detail("source");
+    let source = source.map_or_else(String::new, |source| format!(", from {source}"));
+    let sentence = format!("{lead} of {keys}: {count} ({kind}){source}.");
+    Some(Description::new(sentence, None).naming(reference.as_deref()))
+}
+
+/// Returns the reference of the event's object, as `strongroom cloudhsm` prints it.
+fn reference(subject: &Subject<'_>) -> Option<String> {
+    let handle: u64 = subject.detail("object")?.parse().ok()?;
+    Some(format!("{handle:#018x}"))
+}
+
+/// Names the event's object by its label, if it has one, its reference and its cluster.
+fn object(subject: &Subject<'_>, reference: &str) -> String {
+    let cluster = cluster(subject);
+    match subject.detail("label") {
+        Some(label) => format!(
+            "{} ({reference}) of the HSM cluster {cluster}",
+            quote(label)
+        ),
+        None => format!("{reference} of the HSM cluster {cluster}"),
+    }
 }
 
 fn lockout(subject: &Subject<'_>) -> Option<Description> {

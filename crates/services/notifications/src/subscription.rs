@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_audit::Record;
-use strongroom_audit::cloudtrail::{Event, Filter};
+use strongroom_audit::cloudtrail::{Event, Filter, HSM_USE_GAP, USE_HSM_KEY};
 use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_core::access::spelling::nearest;
@@ -140,13 +140,14 @@ impl Rule {
             .and_then(|text| text.strip_suffix('*'))
             .filter(|text| text.ends_with('/'));
         let resource = starred.or(resource);
-        let filter = Filter {
+        let mut filter = Filter {
             resource: resource.map(str::to_owned),
             ..Filter::default()
         };
         filter
             .check()
             .map_err(|_| InvalidSubscription::InexactResource)?;
+        filter.add_spellings();
         if name == DEFAULT {
             if resource.is_some() {
                 return Err(InvalidSubscription::TakesNoResource(DEFAULT));
@@ -177,7 +178,17 @@ impl Rule {
                 return Err(InvalidSubscription::HasNoFolders(rule.name()));
             }
         }
-        Ok(vec![rule])
+        let mut rules = vec![rule];
+        // Whoever watches the uses of an HSM key must learn when some are lost.
+        if rules
+            .iter()
+            .any(|rule| rule.operations().contains(USE_HSM_KEY))
+        {
+            let mut gaps = catalog.declarations();
+            gaps.retain(|declared| declared.operation == HSM_USE_GAP);
+            rules.push(Self::new(HSM_USE_GAP, gaps));
+        }
+        Ok(rules)
     }
 
     /// Returns whether `event`, which belongs to `record`, concerns the rule's resource.
@@ -248,7 +259,14 @@ impl Rule {
         if let Some(route) = on_objects.find(|route| route.operation.name() == name) {
             return Err(InvalidSubscription::ObjectOperation(route.operation.name()));
         }
-        let operations = || catalog.rows().iter().map(|row| row.op.name);
+        // An HSM's uses are no calls of the API, but are watched like those of KMS keys.
+        let operations = || {
+            catalog
+                .rows()
+                .iter()
+                .map(|row| row.op.name)
+                .chain([USE_HSM_KEY])
+        };
         if let Some(operation) = operations().find(|operation| *operation == name) {
             declarations.retain(|declared| declared.operation == operation);
             return Ok(Self {

@@ -75,9 +75,10 @@ fn every_command_that_an_hsm_audits_declares_its_harm() {
         &mut audited,
     );
     let events = CATALOG.definition("cloudhsm").unwrap().events.iter();
+    let commands = events.filter(|(name, _)| name.starts_with("CN_"));
     assert_eq!(
         audited,
-        events.map(|(name, _)| (*name).to_owned()).collect()
+        commands.map(|(name, _)| (*name).to_owned()).collect()
     );
 }
 

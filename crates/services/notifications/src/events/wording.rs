@@ -40,7 +40,8 @@ pub(super) fn event_record(
         .map(|resource| resource.arn.as_str());
     let mut names = short_names(event.recipient, &resources, arns);
     // A caller chose these names, and the ARN of a key would be replaced by that key's aliases.
-    for name in description.names {
+    let label = record.hsm_detail("label").map(str::to_owned);
+    for name in label.into_iter().chain(description.names) {
         if names.len() < SHORT_NAMES_MAX && key_id(&name).is_none() && !names.contains(&name) {
             names.push(name);
         }
@@ -146,11 +147,7 @@ pub(super) fn search(event: &EventRecord) -> String {
 
 fn person(record: &Record, event: &Event<'_>) -> String {
     let identity = &record.identity;
-    let hsm_user = record
-        .details
-        .as_ref()
-        .and_then(|details| details.get("user")?.as_text());
-    match (identity.kind, event.started_by(), hsm_user) {
+    match (identity.kind, event.started_by(), record.hsm_detail("user")) {
         (IdentityKind::Internal, _, Some(user)) => format!("HSM user {user}"),
         (IdentityKind::Internal, ..) if record.service == OPERATORS => {
             "an operator of the server".to_owned()
