@@ -223,7 +223,7 @@ interface AuditRecord {
   errorCode?: string;
   errorMessage?: string;
   tlsDetails?: object;
-  serviceEventDetails?: { reason?: string; user?: string };
+  serviceEventDetails?: { reason?: string; user?: string; label?: string; use?: string; count?: string };
   additionalEventData?: { operator?: string; operatorLogin?: string; resourceArns?: string[] };
   requestParameters?: {
     encryptionContext?: Record<string, string>;
@@ -476,6 +476,25 @@ interface Cluster {
   BackupRetentionPolicy?: { Value: string };
   Hsms: { HsmId: string; AvailabilityZone: string; State: string; StateMessage?: string }[];
   TagList?: Tag[];
+}
+
+interface HsmKey {
+  Reference: string;
+  Label: string;
+  Class: string;
+  KeyType: string;
+  Owner?: string;
+  SharedWith: string[];
+  UseQuorum: number;
+  ManagementQuorum: number;
+  Extractable: boolean;
+  LastUse?: { Time: number; User?: string; Use: string };
+  UnusedSince?: number;
+}
+
+interface HsmUseCoverage {
+  RecordedSince?: number;
+  Gaps: { HsmId?: string; From?: number; Until: number; Cause: string }[];
 }
 
 interface CertificateAuthority {
@@ -762,6 +781,7 @@ interface Responses {
     Notes: string[];
     NextMarker?: string;
   };
+  "strongroom:ListHsmKeys": { Keys: HsmKey[]; Coverage: HsmUseCoverage; NextMarker?: string };
   "strongroom:ListIdentityProviders": { Providers: IdentityProvider[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "strongroom:ListKeyDependents": KeyDependents;

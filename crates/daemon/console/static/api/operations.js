@@ -168,6 +168,7 @@ export const OPERATIONS = {
   "strongroom:ListAccess": "read",
   "strongroom:ListApprovalRequests": "read",
   "strongroom:ListEffectiveAccess": "read",
+  "strongroom:ListHsmKeys": "read",
   "strongroom:ListIdentityProviders": "read",
   "strongroom:ListIssuedCertificates": "read",
   "strongroom:ListKeyDependents": "read",

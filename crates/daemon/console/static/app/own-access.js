@@ -24,7 +24,8 @@ export async function readOwnAccess() {
 }
 
 /**
- * Asks which of `actions` are denied on a key, secret or parameter. Another account's policies cannot be evaluated.
+ * Asks which of `actions` are denied on a key, secret, parameter or HSM cluster.
+ * Another account's policies cannot be evaluated.
  * @param {string} arn
  * @param {string[]} actions
  */

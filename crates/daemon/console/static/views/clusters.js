@@ -1,4 +1,4 @@
-// HSM clusters, with their HSMs, backups and metrics.
+// HSM clusters, with their HSMs, keys, backups and metrics.
 
 import { call } from "../api/client.js";
 import { ApiError } from "../api/error.js";
@@ -23,6 +23,7 @@ import { count, date, dateTime } from "../ui/format.js";
 import { lazy, loaded } from "../ui/loading.js";
 import { pagedTable, table } from "../ui/table.js";
 import { tabs } from "../ui/tabs.js";
+import { hsmKeysPanel } from "./hsm-keys.js";
 import {
   dimension,
   fetchSeries,
@@ -96,6 +97,7 @@ export async function clusterPage(id) {
     ),
     tabs(
       ["hsms", "HSMs", () => [hsmsPanel(cluster), usersPanel()]],
+      ["keys", "Keys", () => hsmKeysPanel(id)],
       ["backups", "Backups", () => backupsPanel(Filters)],
       [
         "monitoring",
@@ -131,9 +133,9 @@ function hsmsPanel({ Hsms }) {
 
 function usersPanel() {
   return panel(
-    { title: "Users and keys" },
-    note("Only the HSM knows the names of its users and keys. List them with the command line:"),
-    codeBlock("commands", "strongroom cloudhsm user list\nstrongroom cloudhsm key list"),
+    { title: "Users" },
+    note("Only the HSM has the list of its users. Show it with the command line:"),
+    codeBlock("command", "strongroom cloudhsm user list"),
   );
 }
 

@@ -63,7 +63,10 @@ export function reportPage() {
     panel(
       {
         title: "Findings",
-        description: ["An export has all findings, and who can use each key, secret, parameter and KMIP space.", order],
+        description: [
+          "An export has all findings, and who can use each key, secret, parameter, KMIP space and HSM key.",
+          order,
+        ],
       },
       findings.element,
     ),

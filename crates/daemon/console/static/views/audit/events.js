@@ -25,7 +25,7 @@ export const EVENT_COLUMNS = [
   ],
   ["Event time", (event) => timestamp(event.EventTime)],
   ["Principal", callerOf],
-  ["Resource", (event) => lines(resourcesOf(event).map(resourceLink))],
+  ["Resource", (event) => [lines(resourcesOf(event).map(resourceLink)), hsmKeyOf(event.record)]],
   ["Result", result, "nowrap"],
 ];
 
@@ -81,9 +81,24 @@ export function resourcesOf({ Resources, record }) {
   return [...assetsOf(record), ...(arns.length > 0 ? arns : names.filter(Boolean))];
 }
 
-/** Returns the address of a denied event's explanation. @param {ParsedEvent} event */
+/** @param {AuditRecord} record */
+export const hsmDetailsOf = (record) =>
+  record.eventSource === "cloudhsm.amazonaws.com" ? record.serviceEventDetails : undefined;
+
+/** Names the key of an HSM's event, and how it was used. @param {AuditRecord} record */
+function hsmKeyOf(record) {
+  const { label, use, count } = hsmDetailsOf(record) ?? {};
+  return [label && h("small", {}, `Key ${label}`), use && h("small", {}, `${use}, count ${count}`)];
+}
+
+/**
+ * Returns the address of a denied event's explanation. No policy decides inside an HSM.
+ * @param {ParsedEvent} event
+ */
 export function eventExplanationHref(event) {
-  return isDeniedEvent(event) ? href(["explain", event.EventId], { time: String(event.EventTime) }) : undefined;
+  return isDeniedEvent(event) && !hsmDetailsOf(event.record)
+    ? href(["explain", event.EventId], { time: String(event.EventTime) })
+    : undefined;
 }
 
 /** @param {ParsedEvent} event */

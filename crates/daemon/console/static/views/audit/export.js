@@ -3,7 +3,7 @@
 import { csvRow, exportFile } from "../../ui/export.js";
 import { flash } from "../../ui/flash.js";
 import { gapsOf } from "./coverage.js";
-import { personOf, principalOf, resourceNames } from "./events.js";
+import { hsmDetailsOf, personOf, principalOf, resourceNames } from "./events.js";
 import { eventPages } from "./lookup.js";
 
 /** @typedef {import("./lookup.js").Search} Search */
@@ -24,8 +24,14 @@ const COLUMNS = [
   ["resources", (record) => resourceNames(record).join(" ")],
   ["event_id", (record) => record.eventID],
   ["request_id", (record) => record.requestID],
-  ["parameters", (record) => record.requestParameters && JSON.stringify(record.requestParameters)],
+  ["parameters", parametersOf],
 ];
+
+/** An HSM's event has no request, and its details say what was done. @param {AuditRecord} record */
+function parametersOf(record) {
+  const parameters = hsmDetailsOf(record) ?? record.requestParameters;
+  return parameters && JSON.stringify(parameters);
+}
 
 /**
  * @param {Search} search

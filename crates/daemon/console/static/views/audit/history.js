@@ -47,7 +47,7 @@ export function historyPage() {
     empty: () =>
       emptyState(
         "No events",
-        "No event matches these filters. IAM events are in us-east-1. This history omits calls on S3 objects, the use of HSM keys, and calls without a valid signature or token. For a person who signs in with a token, only the token's subject finds every call.",
+        "No event matches these filters. IAM events are in us-east-1. This history omits calls on S3 objects, and calls without a valid signature or token. For a person who signs in with a token, only the token's subject finds every call.",
       ),
   });
   return page(
@@ -85,7 +85,7 @@ function currentSearch() {
 
 function nameFilters() {
   const principal = input({ value: parameter("principal"), placeholder: "User, email, role or access key" });
-  const resource = input({ value: parameter("resource"), placeholder: "Name, alias, ID or ARN" });
+  const resource = input({ value: parameter("resource"), placeholder: "Name, alias, label, ID or ARN" });
   const operation = input({ value: parameter("operation"), placeholder: "Decrypt" });
   return {
     element: h(
