@@ -22,6 +22,8 @@ FURTHER_ACTIONS = {
 }
 # These credentials obtain certificates, which is more than reading.
 WITHHELD = ["ReadOnlyAccess lacks Allow acm:GetAcmeExternalAccountBindingCredentials on *"]
+# AWS has no list of HSM keys. Both policies can already read their labels and users in the event history.
+ADDED = [f"{name} adds Allow strongroom:ListHsmKeys on *" for name in ("ReadOnlyAccess", "SecurityAudit")]
 
 
 def served_actions() -> set[str]:
@@ -84,4 +86,4 @@ def test_they_have_aws_s_permissions_for_the_actions_that_we_serve(tmp_path_fact
             theirs = permissions(published[name]["Document"], actions)
             differences += [f"{name} lacks {rule}" for rule in sorted(theirs - ours)]
             differences += [f"{name} adds {rule}" for rule in sorted(ours - theirs)]
-    assert differences == WITHHELD
+    assert sorted(differences) == sorted(WITHHELD + ADDED)

@@ -4,6 +4,7 @@
 mod allow;
 mod dependents;
 pub mod explanation;
+mod hsm_keys;
 mod keys;
 mod protection;
 mod providers;
@@ -14,6 +15,7 @@ mod status;
 
 pub use allow::*;
 pub use dependents::*;
+pub use hsm_keys::*;
 pub use keys::*;
 pub use protection::*;
 pub use providers::*;
@@ -369,6 +371,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ExplainDenialRequest, ExplainDenialResponse>("ExplainDenial"),
     OperationModel::new::<GetKeyReportRequest, GetKeyReportResponse>("GetKeyReport"),
     OperationModel::new::<ListAccessRequest, ListAccessResponse>("ListAccess"),
+    OperationModel::new::<ListHsmKeysRequest, ListHsmKeysResponse>("ListHsmKeys"),
     OperationModel::new::<ListIdentityProvidersRequest, ListIdentityProvidersResponse>(
         "ListIdentityProviders",
     ),

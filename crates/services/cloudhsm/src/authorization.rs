@@ -10,11 +10,12 @@ use super::queries::ResourceName;
 use crate::queries::HsmQueries;
 
 /// Returns the target for a cluster or backup, named by ARN or by id in the Region called.
-pub(super) fn target(reference: &str) -> Target<'_> {
+pub fn target(reference: &str) -> Target<'_> {
     Target::Entity(Entity::Named(reference, look_up))
 }
 
-fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
+/// Returns the ARN and tags by which policies know the cluster or backup `reference`.
+pub fn look_up(call: &Call<'_>, reference: &str) -> Result<NamedResource, Failure> {
     let id = reference.rsplit('/').next().unwrap_or_default();
     let name = super::name(call, id);
     let arn = name.arn();

@@ -127,7 +127,7 @@ fn check_quotas(call: &Call<'_>) -> Result<(), Failure> {
 }
 
 /// Returns the clusters in the caller's account and Region.
-fn clusters(call: &Call<'_>) -> Result<Vec<HsmClusterRecord>, Failure> {
+pub fn clusters(call: &Call<'_>) -> Result<Vec<HsmClusterRecord>, Failure> {
     let (account, region) = (&call.caller.account, &call.region);
     let listed = (call.core.records).list_hsm_clusters(account, region, LISTED_MAX)?;
     let mut clusters = listed.records;

@@ -22,7 +22,7 @@ use strongroom_core::table;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_core::unsealed::Core;
 
-mod authorization;
+pub mod authorization;
 pub(crate) mod backups;
 pub mod certificates;
 pub(crate) mod clusters;
@@ -50,6 +50,7 @@ pub(crate) mod sharing;
 pub(crate) mod tags;
 mod use_events;
 
+pub use clusters::clusters;
 use queries::ResourceName;
 use records::{HsmBackupRecord, HsmClusterRecord};
 
@@ -204,7 +205,7 @@ fn name(call: &Call<'_>, id: &str) -> ResourceName {
 }
 
 /// Reads the caller's cluster. Errors: CloudHsmResourceNotFoundException.
-fn cluster(call: &Call<'_>, id: &str) -> Result<Stored<HsmClusterRecord>, Failure> {
+pub fn cluster(call: &Call<'_>, id: &str) -> Result<Stored<HsmClusterRecord>, Failure> {
     let stored = call.core.records.hsm_cluster(&name(call, id))?;
     stored.ok_or_else(|| not_found("Cluster", id))
 }

@@ -1,5 +1,5 @@
-//! GetKeyReport: the keys, secrets, parameters and KMIP spaces of a Region, who can use them, the
-//! account's credentials, and findings.
+//! GetKeyReport: the keys, secrets, parameters, KMIP spaces and HSM keys of a Region, who can use
+//! them, the account's credentials, and findings.
 //!
 //! The server renders the report, and a client only concatenates its pages. The marker holds all
 //! state, so any node can serve the next page. The report reveals nothing that the caller could not
@@ -9,6 +9,7 @@ mod credentials;
 mod csv;
 mod exposure;
 mod findings;
+mod hsm_keys;
 mod html;
 mod json;
 mod keys;
@@ -83,6 +84,8 @@ impl Operation for GetKeyReport {
             Section::Secrets => values::add_secrets(call, &mut page, after).await?,
             Section::Parameters => values::add_parameters(call, &mut page, after).await?,
             Section::KmipSpaces => kmip_spaces::add(call, &mut page, after).await?,
+            Section::HsmClusters => hsm_keys::add_clusters(call, &mut page, after).await?,
+            Section::HsmKeys => hsm_keys::add_keys(call, &mut page, after).await?,
             Section::OpenRoles => roles::add(call, &mut page, after).await?,
         };
         let next = rest.as_ref().map_or(section.following(), |_| Some(section));

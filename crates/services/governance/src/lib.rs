@@ -37,6 +37,7 @@ mod harms;
 mod key_report;
 mod key_use;
 mod list_access;
+mod list_hsm_keys;
 mod list_identity_providers;
 mod list_key_dependents;
 mod needed_keys;
@@ -138,6 +139,7 @@ table! {
     "ListApprovalRequests" json::<protection::requests::ListApprovalRequests>, Account ["strongroom:ListApprovalRequests"], Read;
     "ListApprovers" json::<protection::approvers::ListApprovers>, Account ["strongroom:ListApprovers"], Read;
     "ListEffectiveAccess" json::<allow::effective::ListEffectiveAccess>, Named(OWNED) ["strongroom:ListEffectiveAccess", "strongroom:ShareAccess"], Read;
+    "ListHsmKeys" json::<list_hsm_keys::ListHsmKeys>, Named("the HSM cluster") ["strongroom:ListHsmKeys"], Read;
     "ListIdentityProviders" json::<list_identity_providers::ListIdentityProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
@@ -209,6 +211,10 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("ListApprovalRequests", OF_PROTECTION),
     ("ListApprovers", OF_PROTECTION),
     ("ListEffectiveAccess", OF_TEAMS),
+    (
+        "ListHsmKeys",
+        "AWS has no such operation. See [HSM keys](../../operations/key-inventory.md#hsm-keys).",
+    ),
     (
         "ListIdentityProviders",
         "AWS has no such operation. See [OpenID Connect providers](../../operations/accounts.md#openid-connect-providers).",

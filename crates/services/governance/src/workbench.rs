@@ -2,6 +2,7 @@
 
 strongroom_workbench::bench!(
     crate::DEFINITION,
+    strongroom_service_cloudhsm::DEFINITION,
     strongroom_service_iam::DEFINITION,
     strongroom_service_iam::sts::DEFINITION,
     strongroom_service_kms::DEFINITION,

@@ -30,6 +30,7 @@ use crate::access::level::Level;
 use crate::access::subject::Subject;
 use crate::describe_cluster_status::is_account_listed;
 use crate::explain::Resource;
+use crate::list_hsm_keys;
 use crate::permissions::{may, may_in_account, may_on};
 use crate::question::text_list;
 use crate::search_keys::first_alias;
@@ -276,8 +277,12 @@ async fn denied_on(
     actions: &ActionList,
 ) -> Result<Vec<String>, Failure> {
     let service = arn.split(':').nth(2);
+    if service == Some("cloudhsm") {
+        return denied_on_cluster(call, arn, actions);
+    }
     let is_its = |kind: &&AssetType| list_action(**kind).split(':').next() == service;
-    let refusal = || super::invalid("Resource must be the ARN of a key, secret or parameter.");
+    let refusal =
+        || super::invalid("Resource must be the ARN of a key, secret, parameter or HSM cluster.");
     let kind = *AssetType::ALL.iter().find(is_its).ok_or_else(refusal)?;
     let asset = Scope::if_valid(call, kind, arn)?.and_then(|mut scope| scope.assets.pop());
     let (subject, mut denied) = (Subject::of(call, &call.caller)?, Vec::new());
@@ -302,6 +307,21 @@ async fn denied_on(
         denied.push(action.to_owned());
     }
     Ok(denied)
+}
+
+fn denied_on_cluster(
+    call: &Call<'_>,
+    arn: &str,
+    actions: &ActionList,
+) -> Result<Vec<String>, Failure> {
+    let action = list_hsm_keys::ACTION;
+    if actions.0.iter().any(|asked| asked.as_str() != action) {
+        return Err(super::invalid(format!(
+            "For an HSM cluster, the only action is {action}."
+        )));
+    }
+    let is_denied = !list_hsm_keys::is_allowed(call, arn)?;
+    Ok(Vec::from_iter(is_denied.then(|| action.to_owned())))
 }
 
 /// Returns whether a policy of the caller could allow the IAM call that `action` makes.

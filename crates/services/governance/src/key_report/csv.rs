@@ -4,12 +4,12 @@ use strongroom_base::csv;
 
 use super::findings::Finding;
 use super::model::{
-    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, SlotEntry, Summary,
-    UNKNOWN, joined,
+    CredentialEntry, Format, HsmClusterEntry, HsmKeyEntry, KeyEntry, NOTES, ResourceEntry, Scope,
+    Section, SlotEntry, Summary, UNKNOWN, joined,
 };
 use crate::access::subjects::Access;
 
-const COLUMNS: [&str; 23] = [
+const COLUMNS: [&str; 35] = [
     "row",
     "resource",
     "name",
@@ -33,6 +33,18 @@ const COLUMNS: [&str; 23] = [
     "aliases",
     "tags",
     "description",
+    "reference",
+    "class",
+    "owner",
+    "shared_with",
+    "use_quorum",
+    "management_quorum",
+    "extractable",
+    "last_used_by",
+    "last_used_for",
+    "unused_since",
+    "recorded_since",
+    "complete_since",
 ];
 const COMPLETENESS: &str = "This file is incomplete unless its last row is a summary.";
 
@@ -56,13 +68,7 @@ impl Format for Csv {
 
     fn key(&self, _: usize, key: &KeyEntry) -> String {
         let about = About(&key.arn, key.name());
-        let properties = key.properties();
-        let mut rows = about.row(
-            "key",
-            &properties
-                .each_ref()
-                .map(|(column, value)| (*column, value.as_str())),
-        );
+        let mut rows = about.properties("key", &key.properties());
         for access in key.access.iter().flatten() {
             rows += &about.access("access", access, access.permissions(key));
         }
@@ -88,6 +94,20 @@ impl Format for Csv {
             rows += &about.access("reader", reader, [reader.reads(), String::new()]);
         }
         rows + &about.findings(&resource.findings)
+    }
+
+    fn hsm_cluster(&self, _: usize, cluster: &HsmClusterEntry) -> String {
+        let about = About(&cluster.arn, &cluster.id);
+        let mut rows = about.properties("hsm-cluster", &cluster.properties());
+        for gap in &cluster.gaps {
+            rows += &about.row("hsm-gap", &[("detail", &gap.to_string())]);
+        }
+        rows + &about.findings(&cluster.findings)
+    }
+
+    fn hsm_key(&self, _: usize, key: &HsmKeyEntry) -> String {
+        let about = About(&key.cluster, key.name());
+        about.properties("hsm-key", &key.properties()) + &about.findings(&key.findings)
     }
 
     fn credential(&self, _: usize, credential: &CredentialEntry) -> String {
@@ -139,6 +159,13 @@ impl About<'_> {
             let cell = common.iter().chain(cells).find(|(name, _)| *name == column);
             cell.map_or("", |(_, value)| *value)
         }))
+    }
+
+    fn properties(self, kind: &str, properties: &[(&str, String)]) -> String {
+        let cells = properties
+            .iter()
+            .map(|(column, value)| (*column, value.as_str()));
+        self.row(kind, &Vec::from_iter(cells))
     }
 
     fn access(self, kind: &str, access: &Access, [uses, administer]: [String; 2]) -> String {

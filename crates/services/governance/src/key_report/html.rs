@@ -9,8 +9,8 @@ use strongroom_aws::xml::escape;
 
 use super::findings::{Finding, KINDS};
 use super::model::{
-    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, SlotEntry, Summary,
-    UNKNOWN, joined, short_name, some_names,
+    CredentialEntry, Format, HsmClusterEntry, HsmKeyEntry, KeyEntry, NOTES, ResourceEntry, Scope,
+    Section, SlotEntry, Summary, UNKNOWN, joined, short_name, some_names,
 };
 use crate::access::subjects::Access;
 
@@ -77,6 +77,22 @@ impl Format for Html {
         article(&resource.name, &resource.arn, &content)
     }
 
+    fn hsm_cluster(&self, _: usize, cluster: &HsmClusterEntry) -> String {
+        let mut content = findings(&cluster.findings) + &properties(&cluster.properties());
+        content.extend(
+            cluster
+                .gaps
+                .iter()
+                .map(|gap| element("p", &gap.to_string())),
+        );
+        article(&cluster.id, &cluster.arn, &content)
+    }
+
+    fn hsm_key(&self, _: usize, key: &HsmKeyEntry) -> String {
+        let content = findings(&key.findings) + &properties(&key.properties());
+        article(key.name(), &key.cluster, &content)
+    }
+
     fn section(&self, section: Section) -> &'static str {
         match section {
             Section::Keys => "<section><h2>Keys</h2>\n",
@@ -87,6 +103,8 @@ impl Format for Html {
             Section::Secrets => "</tbody></table></section><section><h2>Secrets</h2>\n",
             Section::Parameters => "</section><section><h2>Parameters</h2>\n",
             Section::KmipSpaces => "</section><section><h2>KMIP spaces</h2>\n",
+            Section::HsmClusters => "</section><section><h2>HSM clusters</h2>\n",
+            Section::HsmKeys => "</section><section><h2>HSM keys</h2>\n",
             Section::OpenRoles => "</section><section><h2>Roles that admit strangers</h2>\n",
         }
     }

@@ -4,7 +4,8 @@ use serde::Serialize;
 
 use super::findings::Finding;
 use super::model::{
-    CredentialEntry, Format, KeyEntry, NOTES, ResourceEntry, Scope, Section, SlotEntry, Summary,
+    CredentialEntry, Format, HsmClusterEntry, HsmKeyEntry, KeyEntry, NOTES, ResourceEntry, Scope,
+    Section, SlotEntry, Summary,
 };
 
 pub(super) struct Json;
@@ -29,6 +30,8 @@ impl Format for Json {
             Section::Secrets => "\n],\n\"secrets\":[",
             Section::Parameters => "\n],\n\"parameters\":[",
             Section::KmipSpaces => "\n],\n\"kmip_spaces\":[",
+            Section::HsmClusters => "\n],\n\"hsm_clusters\":[",
+            Section::HsmKeys => "\n],\n\"hsm_keys\":[",
             Section::OpenRoles => "\n],\n\"open_roles\":[",
         }
     }
@@ -39,6 +42,14 @@ impl Format for Json {
 
     fn credential(&self, index: usize, credential: &CredentialEntry) -> String {
         element(index, credential)
+    }
+
+    fn hsm_cluster(&self, index: usize, cluster: &HsmClusterEntry) -> String {
+        element(index, cluster)
+    }
+
+    fn hsm_key(&self, index: usize, key: &HsmKeyEntry) -> String {
+        element(index, key)
     }
 
     fn slots(&self, slots: &[SlotEntry]) -> String {

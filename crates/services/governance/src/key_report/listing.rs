@@ -26,6 +26,8 @@ pub(super) enum After {
     Cursor(String),
     /// The name of the previous entry of a sorted list.
     Name { name: String },
+    /// A cluster, and the handle after which its remaining keys begin.
+    HsmKey { cluster: String, handle: u64 },
 }
 
 /// A record, or the end of a list that has only damaged ones left.
@@ -45,13 +47,13 @@ impl After {
     pub(super) fn cursor(&self) -> Option<Cursor> {
         match self {
             Self::Cursor(text) => Some(Cursor::from_bytes(&hex::decode(text)?)),
-            Self::Name { .. } => None,
+            Self::Name { .. } | Self::HsmKey { .. } => None,
         }
     }
 
     pub(super) fn name(&self) -> Option<&str> {
         match self {
-            Self::Cursor(_) => None,
+            Self::Cursor(_) | Self::HsmKey { .. } => None,
             Self::Name { name } => Some(name),
         }
     }

@@ -16,15 +16,19 @@ use crate::access::subjects::Access;
 use crate::list_key_dependents::NOT_CHECKED;
 
 pub(super) const UNKNOWN: &str = "unknown";
+const NOT_RECORDED: &str = "not recorded";
 /// The limits of the report, which every copy states.
-pub(super) const NOTES: [&str; 9] = [
+pub(super) const NOTES: [&str; 10] = [
     "This report is evidence for an audit. It does not establish compliance with any standard.",
     "It covers one account and one Region, and only what its author may read. Keys are read one \
      after another, so changes during the export can be missing.",
-    "It lists KMS keys, secrets, SecureString parameters and KMIP spaces, but not the keys of HSM \
-     users. It does not show who can issue certificates, unlock disks, or use a replica in \
+    "It lists KMS keys, secrets, SecureString parameters, KMIP spaces and the token keys of HSM \
+     clusters. It does not show who can issue certificates, unlock disks, or use a replica in \
      another Region. Unseal slots appear only for the accounts in the server's status_accounts, \
      and auto-unseal only for the node that answers.",
+    "An HSM key can be used by its owner and the HSM users that it is shared with. IAM does not \
+     govern them. Its last use is the last one that was recorded, so it is known to be unused only \
+     since the end of its cluster's last gap.",
     "Access means permission, whatever the state of the key. Conditional access depends on the \
      request, or on policies that the report cannot read.",
     "A user or role includes its sessions and federated users, whose session policies can allow \
@@ -58,6 +62,12 @@ pub(super) trait Format: Sync {
     fn resource(&self, _: Section, _index: usize, _: &ResourceEntry) -> String {
         String::new()
     }
+    fn hsm_cluster(&self, _index: usize, _: &HsmClusterEntry) -> String {
+        String::new()
+    }
+    fn hsm_key(&self, _index: usize, _: &HsmKeyEntry) -> String {
+        String::new()
+    }
     /// Ends the last section, and renders the unseal slots as another.
     fn slots(&self, _: &[SlotEntry]) -> String {
         String::new()
@@ -77,7 +87,7 @@ pub(super) struct Scope {
     #[serde(skip)]
     pub now: UnixMillis,
     #[serde(skip)]
-    restored: Option<UnixMillis>,
+    pub restored: Option<UnixMillis>,
 }
 
 #[derive(Default, Serialize)]
@@ -124,6 +134,8 @@ pub(super) enum Section {
     Secrets,
     Parameters,
     KmipSpaces,
+    HsmClusters,
+    HsmKeys,
     OpenRoles,
 }
 
@@ -135,6 +147,47 @@ pub(super) struct ResourceEntry {
     /// The ARNs of the KMS keys that encrypt it.
     pub keys: Option<BTreeSet<String>>,
     pub access: Option<Vec<Access>>,
+    pub findings: Vec<Finding>,
+}
+
+/// The periods in which the uses of an HSM cluster's keys are recorded.
+#[derive(Serialize)]
+pub(super) struct HsmClusterEntry {
+    pub arn: String,
+    pub id: String,
+    pub recorded_since: Option<String>,
+    pub complete_since: Option<String>,
+    pub gaps: Vec<HsmGapEntry>,
+    pub findings: Vec<Finding>,
+}
+
+/// A period in which uses may be missing. That of a restored server has no HSM and no known start.
+#[derive(Serialize)]
+pub(super) struct HsmGapEntry {
+    pub hsm: Option<String>,
+    pub from: Option<String>,
+    pub until: String,
+    pub cause: String,
+}
+
+#[derive(Serialize)]
+pub(super) struct HsmKeyEntry {
+    /// The ARN of its cluster.
+    pub cluster: String,
+    pub reference: String,
+    pub label: String,
+    pub class: String,
+    #[serde(rename = "type")]
+    pub key_type: String,
+    pub owner: Option<String>,
+    pub shared_with: Vec<String>,
+    pub use_quorum: i32,
+    pub management_quorum: i32,
+    pub extractable: bool,
+    pub last_used: Option<String>,
+    pub last_used_by: Option<String>,
+    pub last_used_for: Option<String>,
+    pub unused_since: Option<String>,
     pub findings: Vec<Finding>,
 }
 
@@ -181,8 +234,10 @@ pub(super) struct Summary {
     pub secrets: usize,
     pub parameters: usize,
     pub kmip_spaces: usize,
+    pub hsm_clusters: usize,
+    pub hsm_keys: usize,
     pub open_roles: usize,
-    /// Why secrets, parameters, KMIP spaces or roles can be missing.
+    /// Why secrets, parameters, KMIP spaces, HSM keys or roles can be missing.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub omissions: BTreeSet<String>,
     /// Collected only for HTML.
@@ -199,7 +254,9 @@ impl Section {
             Self::Credentials => Some(Self::Secrets),
             Self::Secrets => Some(Self::Parameters),
             Self::Parameters => Some(Self::KmipSpaces),
-            Self::KmipSpaces => Some(Self::OpenRoles),
+            Self::KmipSpaces => Some(Self::HsmClusters),
+            Self::HsmClusters => Some(Self::HsmKeys),
+            Self::HsmKeys => Some(Self::OpenRoles),
             Self::OpenRoles => None,
         }
     }
@@ -342,6 +399,65 @@ impl DependentGroup {
     }
 }
 
+impl HsmClusterEntry {
+    /// Returns the CSV column and the text of each property.
+    pub(super) fn properties(&self) -> [(&'static str, String); 2] {
+        [
+            ("recorded_since", &self.recorded_since),
+            ("complete_since", &self.complete_since),
+        ]
+        .map(|(column, time)| (column, time.as_deref().unwrap_or(NOT_RECORDED).to_owned()))
+    }
+}
+
+impl fmt::Display for HsmGapEntry {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("Uses may be missing")?;
+        if let Some(from) = &self.from {
+            write!(out, " from {from}")?;
+        }
+        write!(out, " until {}", self.until)?;
+        if let Some(hsm) = &self.hsm {
+            write!(out, " on {hsm}")?;
+        }
+        write!(out, " ({}).", self.cause)
+    }
+}
+
+impl HsmKeyEntry {
+    /// Returns the label, or else the reference.
+    pub(super) fn name(&self) -> &str {
+        match self.label.as_str() {
+            "" => &self.reference,
+            label => label,
+        }
+    }
+
+    /// Returns the CSV column and the text of each property.
+    pub(super) fn properties(&self) -> [(&'static str, String); 12] {
+        let or = |text: &Option<String>, absent: &str| text.as_deref().unwrap_or(absent).to_owned();
+        let quorum = |size: i32| match size {
+            0 => "none".to_owned(),
+            size => size.to_string(),
+        };
+        let extractable = if self.extractable { "yes" } else { "no" };
+        [
+            ("reference", self.reference.clone()),
+            ("class", self.class.clone()),
+            ("type", self.key_type.clone()),
+            ("owner", or(&self.owner, "a deleted user")),
+            ("shared_with", self.shared_with.join(", ")),
+            ("use_quorum", quorum(self.use_quorum)),
+            ("management_quorum", quorum(self.management_quorum)),
+            ("extractable", extractable.to_owned()),
+            ("last_used", or(&self.last_used, NOT_RECORDED)),
+            ("last_used_by", or(&self.last_used_by, "")),
+            ("last_used_for", or(&self.last_used_for, "")),
+            ("unused_since", or(&self.unused_since, UNKNOWN)),
+        ]
+    }
+}
+
 impl CredentialEntry {
     pub(super) fn name(&self) -> String {
         format!(
@@ -410,6 +526,7 @@ impl fmt::Display for Summary {
             (self.secrets, "secret"),
             (self.parameters, "parameter"),
             (self.kmip_spaces, "KMIP space"),
+            (self.hsm_keys, "HSM key"),
         ];
         let mut counts = counts.to_vec();
         counts.splice(1..1, further.into_iter().filter(|(count, _)| *count > 0));

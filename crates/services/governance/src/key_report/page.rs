@@ -15,7 +15,8 @@ use super::findings::Finding;
 use super::html::{Executive, Html};
 use super::json::Json;
 use super::model::{
-    CredentialEntry, Format, KeyEntry, ResourceEntry, Scope, Section, SlotEntry, Summary,
+    CredentialEntry, Format, HsmClusterEntry, HsmKeyEntry, KeyEntry, ResourceEntry, Scope, Section,
+    SlotEntry, Summary,
 };
 use super::overview;
 use crate::permissions::may;
@@ -122,6 +123,28 @@ impl<'p> Page<'p> {
             &resource.arn,
             &format!("{noun} {}", resource.name),
             &resource.findings,
+        );
+        self.entries_left -= 1;
+    }
+
+    pub(super) fn add_hsm_cluster(&mut self, cluster: &HsmClusterEntry) {
+        let index = self.summary.hsm_clusters;
+        self.content
+            .extend(self.format.map(|format| format.hsm_cluster(index, cluster)));
+        self.summary.hsm_clusters = index.saturating_add(1);
+        self.add_findings(&cluster.arn, &cluster.id, &cluster.findings);
+        self.entries_left -= 1;
+    }
+
+    pub(super) fn add_hsm_key(&mut self, key: &HsmKeyEntry) {
+        let index = self.summary.hsm_keys;
+        self.content
+            .extend(self.format.map(|format| format.hsm_key(index, key)));
+        self.summary.hsm_keys = index.saturating_add(1);
+        self.add_findings(
+            &key.cluster,
+            &format!("HSM key {}", key.name()),
+            &key.findings,
         );
         self.entries_left -= 1;
     }
