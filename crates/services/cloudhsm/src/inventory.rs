@@ -21,8 +21,6 @@ use crate::records::HsmClusterRecord;
 use crate::registry::{HsmRegistry, RunState};
 use crate::{last_uses, placement, use_events};
 
-pub use crate::use_events::{GAP_OPERATION, USE_OPERATION};
-
 /// How long an HSM may take to describe a page of keys, before the next one is asked.
 const HSM_TIMEOUT: Duration = Duration::from_secs(5);
 /// The same for another node, which may have to ask more than one HSM.

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::net::IpAddr;
 
+use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
 use strongroom_audit::{Outcome, Record, Resource, Value};
 use strongroom_aws::time::iso8601_millis;
 use strongroom_base::{Env, UnixMillis};
@@ -12,11 +13,6 @@ use strongroom_key_protocol::uses::Total;
 use crate::SERVICE;
 use crate::queries::ResourceName;
 use crate::records::{HsmClusterRecord, HsmGapRecord};
-
-/// The audit operation of a total of uses.
-pub const USE_OPERATION: &str = "UseHsmKey";
-/// The audit operation of a period in which uses may be missing from the log.
-pub const GAP_OPERATION: &str = "HsmUseGap";
 
 /// Returns the record of a total of allowed uses.
 pub(crate) fn of_allowed(
@@ -44,7 +40,7 @@ pub(crate) fn of_allowed(
             .map(|address| address.to_string())
             .unwrap_or_default(),
         read_only: true,
-        ..record(env, USE_OPERATION, cluster, &details)
+        ..record(env, USE_HSM_KEY, cluster, &details)
     }
 }
 
@@ -68,7 +64,7 @@ pub(crate) fn of_gap(env: &Env, cluster: &HsmClusterRecord, gap: &HsmGapRecord) 
         ("until", &iso8601_millis(gap.until.into())),
         ("cause", &gap.cause),
     ];
-    record(env, GAP_OPERATION, cluster, &details)
+    record(env, HSM_USE_GAP, cluster, &details)
 }
 
 /// Returns a label as text. A byte that is not UTF-8 becomes `\xff`, and a character that could

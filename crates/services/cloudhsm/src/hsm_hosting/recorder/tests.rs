@@ -2,6 +2,7 @@ use std::sync::Mutex;
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_audit::Outcome;
+use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
 use strongroom_core::metrics::Metrics;
 use strongroom_core::storage::repository::Changes;
 use strongroom_key_protocol::Code;
@@ -13,7 +14,7 @@ use strongroom_store::{Expect, Marker, StoreVersion};
 
 use super::*;
 use crate::hsm_hosting::lifecycle::tests::store_cluster;
-use crate::inventory::{self, GAP_OPERATION, InventoryError, USE_OPERATION};
+use crate::inventory::{self, InventoryError};
 use crate::queries::HsmWrites;
 use crate::records::HsmRecord;
 use crate::workbench::Bench;
@@ -138,7 +139,7 @@ impl Fixture {
 
     /// Returns the causes of the gaps in the log, and of those in the inventory.
     fn gaps(&self) -> (Vec<String>, Vec<String>) {
-        let logged = self.records(GAP_OPERATION);
+        let logged = self.records(HSM_USE_GAP);
         let logged = logged
             .iter()
             .map(|record| detail(record, "cause").to_owned());
@@ -173,7 +174,7 @@ async fn a_clean_stop_logs_every_total_once_and_leaves_no_gap() {
         .run_to_end(MockHsm::with(UseQueue::Allowed, count))
         .await;
     fixture.run_to_end(MockHsm::default()).await;
-    let records = fixture.records(USE_OPERATION);
+    let records = fixture.records(USE_HSM_KEY);
     assert_eq!(records.len(), count);
     let details = ["user", "object", "label", "use", "count", "last", "source"];
     assert_eq!(
@@ -197,7 +198,7 @@ async fn a_clean_stop_logs_every_total_once_and_leaves_no_gap() {
 async fn a_denied_use_is_a_failure_and_no_last_use() {
     let fixture = Fixture::new().await;
     fixture.run_to_end(MockHsm::with(UseQueue::Denied, 1)).await;
-    assert_ne!(fixture.records(USE_OPERATION)[0].outcome, Outcome::Success);
+    assert_ne!(fixture.records(USE_HSM_KEY)[0].outcome, Outcome::Success);
     assert_eq!(fixture.last_user(), None);
 }
 
@@ -207,7 +208,7 @@ async fn a_serving_hsm_logs_a_bounded_number_of_first_uses_without_waiting_for_t
     let count = FIRST_PER_MINUTE_MAX + 5;
     let (recording, hsm) = fixture.start(MockHsm::with(UseQueue::First, count)).await;
     let logged = async {
-        while fixture.records(USE_OPERATION).len() < FIRST_PER_MINUTE_MAX {
+        while fixture.records(USE_HSM_KEY).len() < FIRST_PER_MINUTE_MAX {
             sleep(TICK / 10).await;
         }
     };
@@ -217,7 +218,7 @@ async fn a_serving_hsm_logs_a_bounded_number_of_first_uses_without_waiting_for_t
     // Deleting an HSM cancels its supervisor, and the server then still waits for the recorder.
     drop(recording);
     stop(&fixture.bench.core, MINUTE).await;
-    assert_eq!(fixture.records(USE_OPERATION).len(), count);
+    assert_eq!(fixture.records(USE_HSM_KEY).len(), count);
 }
 
 #[tokio::test]
