@@ -233,7 +233,7 @@ impl Sqlite {
         let opened = open::open(folder.path())?;
         let path = store_path(folder.path());
         let readers = Readers::new(path, opened.reader);
-        let unread = opened.manifest.map(Unread::Told);
+        let unread = opened.manifest.map(Unread::Manifest);
         let shared = Arc::new(Shared {
             folder: folder.path().to_owned(),
             keys: RwLock::new(opened.keys),

@@ -81,7 +81,7 @@ impl KeyEngine {
             .collect::<Result<_, _>>()
             .map_err(|_| Code::Malformed)?;
         let first = anchor::first_of([0; 32], seal.version());
-        let statement = StatementSigner::new(&domain).state(first);
+        let statement = StatementSigner::new(&domain).sign(first);
         let public_keys = vec![key.public()];
         control.slot_keys = vec![key];
         let pending = Pending {
