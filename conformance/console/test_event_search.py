@@ -159,7 +159,7 @@ def test_a_name_with_too_many_keys_is_incomplete(server: ConsoleServer, account:
 
 def test_a_name_that_is_not_logged_differs_from_one_without_matching_events(events: NamedEvents) -> None:
     for source in ([], [LOCAL]):
-        assert "labels of HSM keys" in events.export(*source, "--key=signing-label")[1]
+        assert "No call in this log has used this name" in events.export(*source, "--key=signing-label")[1]
         assert events.export(*source, "--key=db/main", "--outcome=denied") == (set(), "")
 
 

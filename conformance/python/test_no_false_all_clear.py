@@ -190,7 +190,7 @@ def test_an_empty_search_says_which_uses_are_not_recorded(server: ConsoleServer)
     for resource in ("plain", cluster.id):
         for options in ([], [LOCAL]):
             printed = command(account, "audit", "list", "--principal=reader", f"--key={resource}", *options)
-            assert "are not recorded" in printed, (resource, printed)
+            assert ("are not recorded" in printed) == (resource == "plain"), (resource, printed)
     assert "are not recorded" in command(account, "audit", "list", "--principal=reader", "--operation=GetObject")
     assert search(AccessApi(server.endpoint, account.id), Resource="plain", Operations=["DeleteBucket"]) == []
     assert search(account.access, Principal="alice", Resource=cluster.id, Operations=["CN_LOGIN"])

@@ -35,6 +35,9 @@ class AccessApi:
     def list_access(self, **request: object) -> dict[str, Any]:
         return self._call("ListAccess", request)
 
+    def list_hsm_keys(self, **request: object) -> dict[str, Any]:
+        return self._call("ListHsmKeys", request)
+
     def list_issued_certificates(self, **request: object) -> dict[str, Any]:
         return self._call("ListIssuedCertificates", request)
 

@@ -61,6 +61,7 @@ VIEWS = {
     "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),
     "clusters": closed("clusters", "2 of 2 active", "cloudhsm:DescribeClusters"),
     "cluster": closed("clusters/{cluster.id}", "us-east-1b", "cloudhsm:DescribeClusters"),
+    "cluster-keys": closed("clusters/{cluster.id}?tab=keys", "Uses are recorded since", "cloudhsm:DescribeClusters"),
     "cluster-backups": closed("clusters/{cluster.id}?tab=backups", "Backup retention", "cloudhsm:DescribeClusters"),
     "cluster-metrics": closed("clusters/{cluster.id}?tab=monitoring", "Session keys", "cloudhsm:DescribeClusters"),
     "secrets": closed("secrets?folder=orders/", f"PostgreSQL password{MARKUP}", "secretsmanager:ListSecrets"),
