@@ -9,6 +9,7 @@ from collections.abc import Iterator
 import pytest
 from clients import refused
 from cluster import PASSWORD, ZONES, Cluster, until
+from hsm_uses import totals
 from key_store_server import KeyStoreServer
 from key_stores import (
     Json,
@@ -84,6 +85,14 @@ def test_material_is_a_non_extractable_key_of_kmsuser(setup: Setup) -> None:
     assert (attributes["key-type"], attributes["key-length-bytes"]) == ("aes", 32)
     assert attributes["never-extractable"] and attributes["always-sensitive"] and attributes["local"]
     assert not any(attributes[use] for use in ("extractable", "wrap", "unwrap", "derive", "sign"))
+
+
+def test_the_use_of_a_key_is_logged_with_its_store(server: KeyStoreServer, setup: Setup) -> None:
+    _, store = setup
+    key = store.create_key()
+    server.kms.encrypt(KeyId=key, Plaintext=b"data")
+    [use] = until(lambda: [total for total in totals(server) if total.get("label") == key], bool)
+    assert (use["user"], use["use"], use["source"]) == ("kmsuser", "encrypt", store.id)
 
 
 def test_connecting_replaces_the_password(server: KeyStoreServer, setup: Setup) -> None:

@@ -11,6 +11,7 @@ import pytest
 from botocore.exceptions import ClientError
 from cluster import PASSWORD, until
 from cryptoki import CryptokiError, Rv, Session, Template, fails
+from hsm_uses import gaps, totals
 from nodes import Nodes, partition
 from pkcs11 import Attribute
 from zones import ADMIN, USER, Signer, SigningKey, Zones
@@ -81,6 +82,21 @@ def test_pkcs11_tool_signs_with_a_key_from_another_node(nodes: Nodes, zones: Zon
     second.tool("--sign", *files, "--output-file", "signature", pin=pin)
     verified = third.tool("--verify", *files, "--signature-file", str(second.folder / "signature"), pin=pin)
     assert "Signature is valid" in verified
+
+
+def test_a_follower_logs_the_uses_of_its_hsm_before_it_stops(nodes: Nodes, zones: Zones) -> None:
+    follower = nodes.followers()[0]
+    with zones.local(follower).session("alice") as session:
+        key = SigningKey(session)
+        for _ in range(20):
+            key.sign(session)
+    [hsm] = (socket.stem for socket in (follower.data / "hsm" / zones.id).glob("*.sock"))
+    follower.stop()
+    follower.start()
+    wait_for_all(zones)
+    own = [total for total in totals(follower) if total["hsmId"] == hsm and total["source"].startswith("unix:")]
+    assert sum(int(total["count"]) for total in own if total["use"] == "sign") == 20
+    assert gaps(follower) == []
 
 
 def test_concurrent_changes_reach_every_hsm_before_they_return(nodes: Nodes, zones: Zones) -> None:

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from cluster import PASSWORD, ZONES, Cluster, until
 from etcd import Authority
+from hsm_uses import totals
 from watched import Watch
 from xks import Client, ProxyError, ProxyServer, key_store_table, listener_table, new_credential, replace
 
@@ -62,7 +63,7 @@ def failed_logins(server: ProxyServer, user: str) -> int:
     # A change reaches the log after its response, but in order.
     marker = os.urandom(8).hex()
     server.key_store(marker)
-    events = until(server.events, lambda events: marker in str(events[-3:]))
+    events = until(server.events, lambda events: marker in str(events))
     logins = [event["serviceEventDetails"] for event in events if event["eventName"] == "CN_LOGIN"]
     return sum(login["response"] != "0" for login in logins if user in (login.get("user"), login.get("subject")))
 
@@ -169,6 +170,8 @@ def test_the_proxy_follows_seals_and_the_loss_of_an_hsm(server: ProxyServer) -> 
     server.unseal()
     wait_for(client)
     assert client.decrypt(key, encrypted) == b"data" and client.ping() == 200
+    uses = until(lambda: [total for total in totals(server) if total.get("label") == key], bool)
+    assert {(total["user"], total["source"]) for total in uses} == {("steady", "xks-proxy")}
 
 
 @pytest.mark.long

@@ -60,7 +60,7 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("hsm", "hsm", "PKCS#11 applications")
         .needs(&[Programs(PKCS11_CLIENTS), CRATE_SOURCES, PKCS11_SUITES]),
     ci("java", "java", "the Java provider")
-        .needs(&[Programs(&[JDK])]),
+        .needs(&[Programs(&[JDK, OPENSC])]),
     ci("parameters", "parameters", "Parameter Store and its clients"),
     ci("cli", "cli", "the AWS CLI"),
     ci("cloudhsm", "cloudhsm", "the CloudHSM API"),
