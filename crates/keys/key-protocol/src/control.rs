@@ -1,6 +1,6 @@
 //! The control protocol between the service and an HSM. The service starts the HSM, loads its
-//! stored records and stores its transactions. It sees neither keys nor their attributes. Command
-//! numbers are never reused.
+//! stored records and stores its transactions. It sees no key, and of their attributes only those
+//! in [`crate::uses`]. Command numbers are never reused.
 
 use crate::command::UnsealProgress;
 use crate::mode::Mode;
