@@ -3,6 +3,7 @@
 
 pub mod aead;
 pub mod certificate;
+pub mod check_value;
 pub mod cipher;
 pub mod cms;
 pub mod der;

@@ -1,6 +1,6 @@
 //! The attributes that follow from key material, and their validation against a template.
 
-use strongroom_crypto::cipher::{Cipher, Direction, Mode};
+use strongroom_crypto::check_value;
 use strongroom_crypto::ed448;
 use strongroom_crypto::hash::Hash;
 use strongroom_crypto::ml_kem;
@@ -91,11 +91,9 @@ impl Material {
     /// it.
     fn describe_check_value(&self, set: &mut AttributeSet, bytes: &[u8]) -> Result<(), ErrorCode> {
         let block = match set.number(cka::KEY_TYPE) {
-            Some(key_type::AES) => Cipher::new(Mode::Ecb, Direction::Encrypt, bytes, &[])
-                .and_then(|mut cipher| cipher.update(&[0; 16]))
+            Some(key_type::AES) => check_value::legacy(bytes)
                 .map_err(|_| ErrorCode::GeneralError)?
-                .expose()
-                .clone(),
+                .to_vec(),
             _ => Hash::Sha1.digest(bytes),
         };
         if set.get(cka::CHECK_VALUE).is_some_and(<[u8]>::is_empty) {
