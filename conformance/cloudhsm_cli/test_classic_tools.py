@@ -149,6 +149,18 @@ def test_a_wrapped_key_comes_back_with_its_attributes(hsm: ClassicHsm, kek: str,
     assert hsm.attribute(copy, 3) == "travelling"
 
 
+def test_an_imported_aes_key_shows_its_check_value(hsm: ClassicHsm, kek: str) -> None:
+    (hsm.folder / "counting").write_bytes(bytes(range(32)))
+    printed = hsm.single(f"imSymKey -f counting -w {kek} -t 31 -l counting")
+    # The printed text is standard output, and then standard error.
+    assert printed.endswith("Check value: F29000 (legacy)\n")
+    assert printed.count("Check value") == 1
+    [key] = hsm.find("-l counting")
+    hsm.single(f"wrapKey -k {key} -w {kek} -out wrapped")
+    assert hsm.single(f"unWrapKey -f wrapped -w {kek}").endswith("Check value: F29000 (legacy)\n")
+    assert "Check value" not in hsm.single(f"imSymKey -f counting -w {kek} -t 16 -l generic")
+
+
 def test_files_without_a_header_are_standard_key_wraps(hsm: ClassicHsm, kek: str) -> None:
     key = hsm.create(f"imSymKey -f key -w {kek} -t 31 -l known")
     hsm.single(f"wrapKey -k {key} -w {key} -out wrapped -noheader")

@@ -2,12 +2,16 @@
 
 import base64
 import hashlib
+import json
+import os
 import pathlib
+import pty
 import re
+import subprocess
 from collections.abc import Iterator
 
 import pytest
-from command_line import CloudHsm, Data
+from command_line import PASSWORD, CloudHsm, Data
 
 # The attributes of every key in the order of AWS, but those that only some have.
 COMMON = [
@@ -243,6 +247,22 @@ def test_wrapping(hsm: CloudHsm) -> None:
             named = {"label": "aes-unwrapped", "class": "secret-key", "key_type": "aes", "key_length_bytes": 16}
             check(made["key"], **named, sensitive=True, sign=True, verify=True, local=False)
             assert made["key"]["attributes"]["check-value"] == value
+
+
+def test_an_unwrap_on_a_terminal_names_the_method_of_its_check_value(hsm: CloudHsm) -> None:
+    hsm.answer("key generate-symmetric aes --label own --key-length-bytes 32 --attributes wrap=true unwrap=true")
+    hsm.answer("key generate-symmetric aes --label sent --key-length-bytes 32")
+    hsm.answer("key wrap aes-no-pad --payload-filter attr.label=sent --wrapping-filter attr.label=own --path sent")
+    words = "key unwrap aes-no-pad --key-type-class aes --label received --filter attr.label=own --data-path sent"
+    login = {"CLOUDHSM_ROLE": "crypto-user", "CLOUDHSM_PIN": f"user:{PASSWORD}"}
+    screen, terminal = pty.openpty()
+    with os.fdopen(screen, "rb", 0) as shown:
+        with os.fdopen(terminal, "wb") as errors:
+            printed = subprocess.check_output(
+                [hsm.cli, *words.split()], cwd=hsm.folder, env=hsm.environment() | login, stderr=errors
+            )
+        value = json.loads(printed)["data"]["key"]["attributes"]["check-value"]
+        assert shown.readline().decode() == f"Check value: {value[2:].upper()} (legacy)\r\n"
 
 
 def test_lists_filters_and_changes(hsm: CloudHsm) -> None:

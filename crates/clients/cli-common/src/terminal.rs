@@ -67,10 +67,12 @@ pub fn is_standard_input(path: &Path) -> bool {
     path == Path::new("-") && !path.exists()
 }
 
-pub fn ask(
-    prompt: &str,
-    read: fn() -> Result<Secret<String>, BoxError>,
-) -> Result<Secret<String>, BoxError> {
+/// Keeps the terminal's echo off during `dialogue`, so that nothing typed between two prompts shows.
+pub fn hidden<T>(dialogue: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
+    system::without_echo(dialogue)?
+}
+
+pub fn ask<T>(prompt: &str, read: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
     let stdin = std::io::stdin();
     if !stdin.is_terminal() {
         return read();

@@ -17,7 +17,7 @@ pub(crate) use files::{
 };
 pub use process::forbid_dumps;
 pub(crate) use process::{
-    BROWSER, hand_over, hide_memory, is_terminating, on_termination, run_in_foreground,
+    BROWSER, hand_over, hide_memory, is_terminating, lock_memory, on_termination, run_in_foreground,
 };
 #[cfg(windows)]
 pub(crate) use process::{exit_with, hold_signals, supervise};

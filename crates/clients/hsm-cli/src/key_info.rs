@@ -1,12 +1,14 @@
 //! Keys as they appear in responses.
 
 use serde::Serialize;
+use strongroom_base::hex;
 use strongroom_key_protocol::application::{self as api, Object};
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use super::attributes::{self, KeyAttributes, reference};
 use super::connection::Connection;
 use super::response::CommandError;
+use crate::output;
 
 /// A key in a response.
 #[derive(Serialize)]
@@ -79,6 +81,18 @@ impl Key {
             key_info: None,
             attributes: attributes::display(Attributes::from_encoded(&key.attributes)).label(),
         }
+    }
+}
+
+/// Shows the check value of an imported AES key. Scripts parse AWS's format on standard output, so
+/// it goes to standard error.
+pub(super) fn note_check_value(key: &Object) {
+    let key = Attributes::from_encoded(&key.attributes);
+    if key.number(cka::KEY_TYPE) == Some(cka::key_type::AES)
+        && let Some(value) = key.get(cka::CHECK_VALUE).filter(|value| !value.is_empty())
+    {
+        let digits = hex::encode(value).to_ascii_uppercase();
+        output::note(&format!("Check value: {digits} (legacy)"));
     }
 }
 

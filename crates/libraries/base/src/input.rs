@@ -40,6 +40,26 @@ pub fn hex(text: &str) -> Option<Vec<u8>> {
     hex::decode(digits.strip_prefix("0x").unwrap_or(&digits))
 }
 
+/// As [`hex`], but also accepts dashes, and makes no copy of a secret. It fills `out` as far as the
+/// digits reach, and returns their number, which may be too high or too low for `out`.
+pub fn hex_into(text: &str, out: &mut [u8]) -> Option<usize> {
+    let text = trim(text);
+    let unprefixed = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
+    let is_separator = |character| is_blank(character) || is_dash(character) || character == ':';
+    let mut count = 0;
+    for character in unprefixed.unwrap_or(text).chars() {
+        if is_separator(character) {
+            continue;
+        }
+        let digit = u8::try_from(character.to_digit(16)?).ok()?;
+        if let Some(byte) = out.get_mut(count / 2) {
+            *byte = (*byte << 4) | digit;
+        }
+        count += 1;
+    }
+    Some(count)
+}
+
 /// Parses an account id, which the AWS console displays as `1111-2222-3333`.
 pub fn account_id(text: &str) -> Result<AccountId, &'static str> {
     let id = compact(text).replace(is_dash, "").parse();

@@ -1,7 +1,9 @@
 //! `strongroom key`: the keys of a Region, as the KMS API tells of them.
 
 mod changes;
+mod check_value;
 mod columns;
+mod components;
 mod create;
 mod delete;
 mod dependents;
@@ -98,6 +100,7 @@ enum Action {
         "strongroom key import material.bin --alias orders",
         "strongroom key import private.pem --alias signing",
         "strongroom key import material.hex --encoding hex --key orders --new-material",
+        "strongroom key import --components 3 --check-value 62C061EBA5 --alias partner",
     ]))]
     Import(import::Arguments),
     /// Import the keys of a transit mount from OpenBao or Vault, with their versions

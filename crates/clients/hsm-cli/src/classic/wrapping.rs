@@ -11,6 +11,7 @@ use super::status::{Failure, Outcome};
 use super::{generate, header};
 use crate::connection::Connection;
 use crate::files;
+use crate::key_info::note_check_value;
 use crate::response::CommandError;
 
 /// AES key wrap with PKCS #5 padding, the default of `-m`.
@@ -92,6 +93,7 @@ pub(super) fn unwrap_key(
         wrapped,
         template: Attributes::from_encoded(&template.encode()),
     })?;
+    note_check_value(&key);
     Ok(key.handle)
 }
 

@@ -1,5 +1,7 @@
 //! `key unwrap`.
 
+use std::io::{self, IsTerminal};
+
 use clap::ValueEnum;
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
@@ -10,7 +12,7 @@ use super::sharing::{self, Sharing};
 use super::wrap_algorithm::{Algorithm, Bytes, WrapMechanism, hexadecimal};
 use crate::arguments::{Approval, Data, Filter};
 use crate::filter;
-use crate::key_info::{Key, OneKey};
+use crate::key_info::{Key, OneKey, note_check_value};
 use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
 use crate::template::{self, Setting};
@@ -140,6 +142,10 @@ impl UnwrapKeys {
             }
             _ => mechanism.explain(&unwrapping, error),
         })?;
+        // The response has the value too, and scripts may parse both streams as one document.
+        if io::stderr().is_terminal() {
+            note_check_value(&created);
+        }
         Response::success(&OneKey {
             key: Key::detailed(connection, &created)?,
         })

@@ -68,11 +68,7 @@ impl NewKey {
         usage: Option<&str>,
         origin: Option<&str>,
     ) -> Result<Value, BoxError> {
-        if let Some(name) = &self.alias {
-            let name = alias::check_name(name)
-                .map_err(|reason| format!("--alias: {reason}; no key was created"))?;
-            require_free(api_client, &name)?;
-        }
+        self.check_alias(api_client)?;
         let input = json!({
             "KeySpec": spec,
             "KeyUsage": usage,
@@ -81,6 +77,16 @@ impl NewKey {
             "Description": self.description,
         });
         Ok(metadata(api_client.call(&Asked::of("CreateKey"), &input)?))
+    }
+
+    /// Fails if the alias is invalid or taken.
+    pub(super) fn check_alias(&self, api_client: &mut ApiClient) -> Result<(), BoxError> {
+        let Some(name) = &self.alias else {
+            return Ok(());
+        };
+        let name = alias::check_name(name)
+            .map_err(|reason| format!("--alias: {reason}; no key was created"))?;
+        require_free(api_client, &name)
     }
 
     pub(super) fn add_alias(

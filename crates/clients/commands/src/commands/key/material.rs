@@ -8,6 +8,7 @@ use strongroom_crypto::signature::{Curve, EcKeyPair, Ed25519KeyPair};
 use strongroom_crypto::sm2::Sm2KeyPair;
 use strongroom_crypto::{key_wrap, pkcs8, rsa};
 
+use super::check_value::CheckValues;
 use crate::{BoxError, files, input};
 
 pub(super) const SYMMETRIC: &str = "SYMMETRIC_DEFAULT";
@@ -16,7 +17,8 @@ const FILE_BYTES_MAX: usize = 64 << 10;
 #[derive(clap::Args)]
 pub(super) struct MaterialFile {
     /// The file with an AES or HMAC key, or a private key in PEM or DER; - for standard input
-    file: PathBuf,
+    #[arg(required_unless_present = "components")]
+    file: Option<PathBuf>,
     /// Decode the file from this encoding
     #[arg(long, value_enum)]
     encoding: Option<Encoding>,
@@ -43,7 +45,8 @@ pub(super) struct Material {
 
 impl MaterialFile {
     pub(super) fn read(&self) -> Result<Material, BoxError> {
-        let mut bytes = files::read_secret(&self.file, "the key material", FILE_BYTES_MAX)?;
+        let file = self.file.as_deref().ok_or("pass a file or --components")?;
+        let mut bytes = files::read_secret(file, "the key material", FILE_BYTES_MAX)?;
         bytes = match self.encoding {
             Some(Encoding::Hex) => decode(bytes, strongroom_base::input::hex)?,
             Some(Encoding::Base64) => decode(bytes, input::base64)?,
@@ -119,6 +122,12 @@ impl Material {
              check the file and --encoding; for an HMAC key, pass --spec"
         )
         .into())
+    }
+
+    /// Returns its check values, if it is an AES key as material for `spec`.
+    pub(super) fn check_values(&self, spec: &str) -> Option<CheckValues> {
+        let values = (spec == SYMMETRIC).then(|| CheckValues::of(self.bytes.expose()));
+        values?.ok()
     }
 
     pub(super) fn wrapping_algorithm(&self) -> &'static str {

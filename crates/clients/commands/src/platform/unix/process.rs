@@ -39,6 +39,12 @@ pub(crate) fn hide_memory() -> Result<(), BoxError> {
     Ok(())
 }
 
+/// Keeps the pages of `bytes` out of swap until the process ends.
+pub(crate) fn lock_memory(bytes: &mut [u8]) -> io::Result<()> {
+    // SAFETY: the range is a live slice, so all of its pages are mapped and readable.
+    Ok(unsafe { rustix::mm::mlock(bytes.as_mut_ptr().cast(), bytes.len()) }?)
+}
+
 /// Replaces this process with `command`. Returns only if the program does not start.
 pub(crate) fn hand_over(command: &mut Command) -> io::Error {
     command.exec()

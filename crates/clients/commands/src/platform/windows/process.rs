@@ -16,6 +16,7 @@ use windows_sys::Win32::System::JobObjects::{
     JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE, JOBOBJECT_EXTENDED_LIMIT_INFORMATION,
     JobObjectExtendedLimitInformation, SetInformationJobObject,
 };
+use windows_sys::Win32::System::Memory::VirtualLock;
 use windows_sys::Win32::System::Threading::GetCurrentProcess;
 use windows_sys::core::BOOL;
 
@@ -35,6 +36,12 @@ pub fn forbid_dumps() -> Result<(), BoxError> {
 }
 
 pub(crate) use forbid_dumps as hide_memory;
+
+/// Keeps the pages of `bytes` out of the page file until the process ends.
+pub(crate) fn lock_memory(bytes: &mut [u8]) -> io::Result<()> {
+    // SAFETY: the range is a live slice, so all of its pages are committed.
+    check(unsafe { VirtualLock(bytes.as_mut_ptr().cast(), bytes.len()) })
+}
 
 /// Runs `command`, and exits with its status. Returns only if the program does not start.
 pub(crate) fn hand_over(command: &mut Command) -> io::Error {

@@ -10,10 +10,11 @@ use strongroom_crypto::transit::{self, Cipher};
 
 use super::destination::{NO_COMMON_VERSION, Wrapping, call, create, find, raise_minimum};
 use super::source::{Mount, PROBE, SourceKey, unreadable};
-use crate::BoxError;
 use crate::api_client::ApiClient;
+use crate::commands::key::check_value::CheckValues;
 use crate::commands::key::material::Material;
 use crate::json::{items, text};
+use crate::{BoxError, output};
 
 /// Returns the number of versions that KMS lacks, or fails if its versions differ.
 pub(super) fn count_missing(api_client: &mut ApiClient, key: &SourceKey) -> Result<u32, BoxError> {
@@ -126,6 +127,14 @@ fn export(mount: &mut Mount, key: &SourceKey) -> Result<Vec<Material>, BoxError>
         };
         if version >= key.oldest_provable {
             prove(mount, key, version, &material)?;
+        }
+        if matches!(material.cipher, Cipher::Aes256Gcm) {
+            // Transit uses the key for GCM, whose hash key begins with the legacy check value.
+            let value = CheckValues::of(material.encryption_key)?.cmac();
+            output::note(&format!(
+                "Check value of {}, version {version}: {value}",
+                key.alias
+            ));
         }
         versions.push(Material::new(material.encode()));
     }
