@@ -18,6 +18,9 @@ pub use tags::*;
 
 /// The prefix of X-Amz-Target, and the service name in the paths of Smithy RPC v2 CBOR.
 pub const TARGET_PREFIX: &str = "BaldrApiService";
+/// The input member with which CreateCluster fails unless that many HSMs could be added to the
+/// cluster. AWS has no such member.
+pub const PLANNED_HSMS: &str = "PlannedHsms";
 
 /// Every operation of the API.
 pub const OPERATIONS: &[OperationModel] = &[

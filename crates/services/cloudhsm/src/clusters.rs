@@ -6,15 +6,18 @@ use strongroom_aws::cloudhsm::{
     BackupRetentionPolicy, BackupRetentionType, Cluster, ClusterMode, ClusterState, Clusters,
     CreateClusterRequest, CreateClusterResponse, DeleteClusterRequest, DeleteClusterResponse,
     DescribeClustersRequest, DescribeClustersResponse, HsmType, InitializeClusterRequest,
-    InitializeClusterResponse, ModifyClusterRequest, ModifyClusterResponse, NetworkType, SubnetIds,
+    InitializeClusterResponse, ModifyClusterRequest, ModifyClusterResponse, NetworkType,
+    PLANNED_HSMS, SubnetIds,
 };
 use strongroom_aws::error::{CloudHsmException, Refusal};
+use strongroom_aws::json::Json;
 use strongroom_aws::text::cloudhsm as text;
 use strongroom_base::id::Region;
 use strongroom_core::access::authorize::{Authorized, Keys, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::operation::Input;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
@@ -29,9 +32,9 @@ use super::{
     authorization, certificates, cluster, cluster_target, health, invalid, lock_clusters,
     not_found, pagination, responses, tags,
 };
-use crate::labels;
 use crate::queries::HsmQueries;
 use crate::queries::HsmWrites;
+use crate::{hsms, labels};
 
 /// A read limit above the highest possible cluster quota.
 pub(super) const LISTED_MAX: usize = 500;
@@ -90,6 +93,9 @@ impl Operation for CreateCluster {
         };
         let original = source.as_ref().map(|source| source.record.cluster.clone());
         let record = new_cluster(call, input, source.map(|source| source.record));
+        if let Some(count) = planned_hsms(call, &record)? {
+            hsms::check_planned(call, &record, count)?;
+        }
         let label = match original {
             Some(original) => labels::inherit(&call.core.records, &record.id, &original)?,
             None => Changes::default(),
@@ -107,6 +113,20 @@ impl Operation for CreateCluster {
         HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
+}
+
+/// Reads [`PLANNED_HSMS`], which the shape lacks. Errors: CloudHsmInvalidRequestException.
+fn planned_hsms(call: &Call<'_>, cluster: &HsmClusterRecord) -> Result<Option<usize>, Refusal> {
+    let Input::Json(sent) = &call.input else {
+        return Ok(None);
+    };
+    let count = match sent.get(PLANNED_HSMS) {
+        None => return Ok(None),
+        Some(Json::Number(count)) => count.parse().ok(),
+        Some(_) => None,
+    };
+    let count = count.filter(|count| (1..=cluster.subnets.len()).contains(count));
+    count.map(Some).ok_or_else(|| invalid(text::PLANNED_HSMS))
 }
 
 /// Checks that the account may create another cluster. Errors: CloudHsmServiceException.

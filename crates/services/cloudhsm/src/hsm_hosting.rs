@@ -40,6 +40,7 @@ use strongroom_key_protocol::status::Status;
 pub use reconciler::start;
 pub use recorder::stop;
 pub(crate) use retention::review_held_work;
+pub(crate) use sockets::check_socket_path;
 pub use sockets::remove_stale_sockets;
 pub use standby::Standby;
 

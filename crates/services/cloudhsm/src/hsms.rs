@@ -12,6 +12,8 @@ use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::audit::recorded;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
+use strongroom_core::nodes::MemberState;
+use strongroom_core::restriction::Activity;
 use strongroom_core::storage::records::Stored;
 use strongroom_core::storage::repository::Changes;
 use strongroom_store::Expect;
@@ -23,6 +25,7 @@ use super::registry::{HsmRegistry, RunState};
 use super::{
     cluster, cluster_target, health, invalid, lock_clusters, not_found, placement, responses,
 };
+use crate::hsm_hosting;
 use crate::queries::HsmQueries;
 use crate::queries::HsmWrites;
 
@@ -58,12 +61,7 @@ impl Operation for CreateHsm {
         let mut stored = cluster(call, input.cluster_id.as_str())?;
         require_accepts_hsms(call, &stored.record)?;
         let all = call.core.records.all_hsm_clusters()?.records;
-        let node = choose_node(call, &all, &stored.record, input.availability_zone.as_str())?;
-        check_quotas(call, &all, node.as_deref())?;
-        let hsm = HostedHsmRecord {
-            node,
-            ..new_hsm(call, input, &stored.record)?
-        };
+        let hsm = place(call, &all, &stored.record, input)?;
         let response = CreateHsmResponse {
             hsm: Some(responses::hsm(call.core, &stored.record, &hsm)),
         };
@@ -80,6 +78,69 @@ impl Operation for CreateHsm {
         HsmRegistry::of(call.core).request_reconcile();
         Ok(response)
     }
+}
+
+/// Checks that the new `cluster` could get and start an HSM in each of its first `count` zones.
+/// Errors: those of CreateHsm.
+pub(crate) fn check_planned(
+    call: &Call<'_>,
+    cluster: &HsmClusterRecord,
+    count: usize,
+) -> Result<(), Failure> {
+    // The first HSM creates the cluster's keys.
+    call.core.records.check(Activity::AddMaterial)?;
+    let mut all = call.core.records.all_hsm_clusters()?.records;
+    let mut planned = cluster.clone();
+    for subnet in cluster.subnets.iter().take(count) {
+        let input = CreateHsmRequest {
+            cluster_id: cluster.id.as_str().into(),
+            availability_zone: subnet.zone.as_str().into(),
+            ip_address: None,
+        };
+        all.push(Stored {
+            version: 0,
+            record: planned.clone(),
+        });
+        let hsm = place(call, &all, &planned, &input)?;
+        all.pop();
+        check_can_start(call, &cluster.id, &hsm)?;
+        planned.hsms.push(hsm);
+    }
+    Ok(())
+}
+
+/// Errors: CloudHsmServiceException.
+fn check_can_start(call: &Call<'_>, cluster: &str, hsm: &HostedHsmRecord) -> Result<(), Failure> {
+    let refuse = |text: String| Err(refuse_with(CloudHsmException::Service, text));
+    if let Some(nodes) = call.core.nodes()
+        && placement::node_of(nodes, hsm).is_none_or(|node| node.state != MemberState::Present)
+    {
+        return refuse(text::node_absent(&hsm.zone));
+    }
+    if placement::is_local(call.core, hsm)
+        && let Some(path) = HsmRegistry::of(call.core).socket(cluster, &hsm.id)
+        && let Err(error) = hsm_hosting::check_socket_path(&path)
+    {
+        tracing::warn!(%error, "a new HSM could not create its socket");
+        return refuse(text::SOCKETS_UNUSABLE.to_owned());
+    }
+    Ok(())
+}
+
+/// Returns a new HSM for `cluster`, on its node and within the quotas. `all` are the clusters of
+/// all accounts.
+fn place(
+    call: &Call<'_>,
+    all: &[Stored<HsmClusterRecord>],
+    cluster: &HsmClusterRecord,
+    input: &CreateHsmRequest,
+) -> Result<HostedHsmRecord, Failure> {
+    let node = choose_node(call, all, cluster, input.availability_zone.as_str())?;
+    check_quotas(call, all, node.as_deref())?;
+    Ok(HostedHsmRecord {
+        node,
+        ..new_hsm(call, input, cluster)?
+    })
 }
 
 /// Returns the node for a new HSM, or `None` on a single machine. Errors:

@@ -172,13 +172,18 @@ impl HsmRegistry {
         self.socket_path.get_or_init(|| path);
     }
 
+    /// Returns the path of an HSM's socket, unless this server hosts no HSMs.
+    pub(crate) fn socket(&self, cluster: &str, hsm: &str) -> Option<PathBuf> {
+        Some(self.socket_path.get()?(cluster, hsm))
+    }
+
     /// Returns the sockets of this node's HSMs of `cluster` that accept applications.
     pub(crate) fn sockets(&self, cluster: &str) -> Vec<PathBuf> {
         let entries = self.entries();
         let accepting = entries.iter().filter(|(_, entry)| {
             entry.cluster == cluster && matches!(entry.state, RunState::Serving | RunState::Idle)
         });
-        let paths = accepting.filter_map(|(id, _)| Some(self.socket_path.get()?(cluster, id)));
+        let paths = accepting.filter_map(|(id, _)| self.socket(cluster, id));
         paths.collect()
     }
 

@@ -92,6 +92,32 @@ const INVALID: &str = "CloudHsmInvalidRequestException";
 const NOT_FOUND: &str = "CloudHsmResourceNotFoundException";
 
 #[tokio::test]
+async fn a_cluster_is_not_created_unless_its_planned_hsms_fit() {
+    let bench = Bench::new().await;
+    let id = bench.new_cluster().await;
+    for _ in 0..5 {
+        let input = json!({"ClusterId": id, "AvailabilityZone": "us-east-1a"});
+        bench.hsm("CreateHsm", input).await.unwrap();
+    }
+    for (planned, refusal) in [
+        (json!(2), Some("CloudHsmServiceException")),
+        (json!(3), Some(INVALID)),
+        (json!(0), Some(INVALID)),
+        (json!("1"), Some(INVALID)),
+        (json!(1), None),
+    ] {
+        let subnets = ["subnet-0123abcd", "subnet-0123abce"];
+        let input =
+            json!({"HsmType": "hsm2m.medium", "SubnetIds": subnets, "PlannedHsms": planned});
+        let created = bench.hsm_in(ELSEWHERE, "CreateCluster", input).await;
+        assert_eq!(created.err().map(|error| error.exception.name()), refusal);
+        let listed = bench.hsm_in(ELSEWHERE, "DescribeClusters", json!({})).await;
+        let count = listed.unwrap()["Clusters"].as_array().unwrap().len();
+        assert_eq!(count, usize::from(refusal.is_none()), "{planned}");
+    }
+}
+
+#[tokio::test]
 async fn describe_clusters_returns_the_creation_parameters() {
     let bench = Bench::new().await;
     let created = bench

@@ -44,6 +44,15 @@ pub fn too_many(resources: &str, max: usize) -> String {
 }
 
 /// OWN
+pub fn node_absent(zone: &str) -> String {
+    format!("The node for {zone} is not running. Start it, or plan fewer HSMs.")
+}
+
+/// OWN
+pub const SOCKETS_UNUSABLE: &str = "The server cannot create the socket of an HSM. Ask its operator to correct the setting `sockets` in [hsm]; the server's log has the cause.";
+/// OWN
+pub const PLANNED_HSMS: &str = "PlannedHsms must be a number from 1 to the number of subnets.";
+/// OWN
 pub const REPEATED_SUBNET: &str =
     "SubnetIds must not contain duplicates: each subnet represents one Availability Zone.";
 /// OWN

@@ -6,6 +6,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use rustix::fs::Access;
 use rustix::net::{
     AddressFamily, SocketAddrUnix, SocketFlags, SocketType, accept_with, bind, listen, socket_with,
 };
@@ -156,6 +157,18 @@ fn remove(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }
+}
+
+/// Fails if this process could not create a socket at `path`, with its missing folders.
+pub(crate) fn check_socket_path(path: &Path) -> io::Result<()> {
+    SocketAddrUnix::new(path).map_err(|_| too_long(path))?;
+    let existing = path.ancestors().find(|folder| folder.exists());
+    // The final dot makes a file in the place of a folder fail.
+    let folder = existing.unwrap_or(Path::new(".")).join(".");
+    rustix::fs::access(&folder, Access::WRITE_OK | Access::EXEC_OK).map_err(|errno| {
+        let cause = access::explain(&folder, &errno.into());
+        io::Error::other(format!("[hsm] sockets: {}: {cause}", folder.display()))
+    })
 }
 
 /// Removes the sockets of a previous server. No HSM answers until operators unseal this one.
