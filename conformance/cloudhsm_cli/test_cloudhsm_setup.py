@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import socket
 import subprocess
 from collections.abc import Iterator
 
@@ -14,7 +15,6 @@ from cluster import until
 from new_server import SHARES, NewServer, shares_in
 
 PASSWORDS = "admin password\nadmin password\nuser password\nuser password\n"
-UNREACHABLE = ("--address", "/nonexistent/sockets")
 
 
 class Site:
@@ -82,7 +82,8 @@ def test_one_command_makes_a_ready_cluster(site: Site) -> None:
 
 
 def test_nobody_else_can_activate_an_unfinished_cluster(site: Site) -> None:
-    assert "run this command again" in site.setup(*UNREACHABLE, status=1)
+    # No check can tell that this usable folder is not the server's.
+    assert "run this command again" in site.setup("--address", str(site.folder), status=1)
     assert site.clusters() == [("INITIALIZED", 2)]
     assert site.pending.stat().st_mode & 0o077 == 0
     [served] = site.folder.glob("data/hsm/cluster-*/pkcs11.toml")
@@ -94,18 +95,66 @@ def test_nobody_else_can_activate_an_unfinished_cluster(site: Site) -> None:
     site.check_ready()
 
 
-def test_each_repetition_continues_with_the_same_cluster(site: Site) -> None:
+def test_a_missing_permission_creates_nothing(site: Site) -> None:
     iam = dev_server.client(site.endpoint, "iam", "test")
     iam.create_user(UserName="dave")
     key = iam.create_access_key(UserName="dave")["AccessKey"]
     dave = {"AWS_ACCESS_KEY_ID": key["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": key["SecretAccessKey"]}
-    allowed = ["cloudhsm:DescribeClusters"]
-    for action in ("cloudhsm:CreateCluster", "cloudhsm:CreateHsm", "cloudhsm:InitializeCluster"):
-        iam.put_user_policy(
-            UserName="dave", PolicyName="p", PolicyDocument=policy({"Action": allowed, "Resource": "*"})
-        )
-        assert action in site.setup(status=1, **dave)
-        allowed.append(action)
+    needed = [f"cloudhsm:{name}" for name in ("DescribeClusters", "CreateCluster", "CreateHsm", "InitializeCluster")]
+
+    def allow(actions: list[str]) -> None:
+        document = policy({"Action": actions, "Resource": "*"})
+        iam.put_user_policy(UserName="dave", PolicyName="p", PolicyDocument=document)
+
+    for missing in needed:
+        allow([action for action in needed if action != missing])
+        assert missing in site.setup(status=1, **dave)
+        assert site.clusters() == []
+    allow(needed)
+    site.setup("--hsms", "1", **dave)
+
+
+def test_an_unreachable_hsm_creates_nothing(site: Site) -> None:
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        for address, cause in [
+            (f"127.0.0.1:{closed.getsockname()[1]}", "refused"),
+            (f"{site.folder}/typo", "No such file"),
+            (f"{site.folder}/log", "Not a directory"),
+            (f"{site.folder}/{'x' * 80}", "too long"),
+        ]:
+            assert cause in site.setup("--address", address, typed="", status=1)
+    # Without a local server, the command tries the default port on the endpoint's host.
+    with socket.socket() as closed:
+        closed.bind(("127.0.22.23", 2223))
+        (site.folder / "stopped").mkdir()
+        for folder, cause in [("stopped", "no server is running"), ("absent", "No such file")]:
+            words = ("setup", "--data", str(site.folder / folder))
+            printed = site.cloudhsm(*words, status=1, AWS_ENDPOINT_URL="http://127.0.22.23:2223")
+            assert cause in printed
+            assert "Name the local server with --config" in printed
+    assert site.clusters() == []
+
+
+def test_a_file_without_room_creates_nothing(site: Site) -> None:
+    site.file.parent.mkdir()
+    site.file.symlink_to("absent")
+    assert "link" in site.setup(status=1)
+    site.file.unlink()
+    site.file.write_text('[[cluster]]\nname = "last"\nslot = 63\nsockets = ["sockets"]\n')
+    assert "needs a slot below" in site.setup(status=1)
+    assert site.clusters() == []
+    assert sorted(site.file.parent.iterdir()) == [site.file, site.pending]
+
+
+def test_a_server_without_room_creates_nothing(site: Site) -> None:
+    (site.folder / "data/hsm").touch()
+    assert "cannot create the socket" in site.setup("--address", str(site.folder), status=1)
+    assert site.clusters() == []
+
+
+def test_each_repetition_continues_with_the_same_cluster(site: Site) -> None:
+    site.setup("--hsms", "1", "--address", str(site.folder), status=1)
     saved = site.pending.read_bytes()
     site.setup()
     # As if the command had been killed just before its last step.

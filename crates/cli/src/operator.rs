@@ -254,6 +254,12 @@ pub(crate) fn command(name: &str, config: &Path) -> String {
     command
 }
 
+/// Returns whether the folder `data` exists, and certainly has no running server.
+pub(crate) fn is_stopped(data: &Path) -> bool {
+    let absent = [ErrorKind::NotFound, ErrorKind::ConnectionRefused];
+    data.is_dir() && matches!(open(data), Ok(Err(error)) if absent.contains(&error.kind()))
+}
+
 /// A path as a shell takes it, whatever it has in it.
 pub(crate) fn quoted(path: &Path) -> String {
     strongroom_commands::shell::quoted(&path.to_string_lossy())

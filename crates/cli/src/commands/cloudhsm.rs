@@ -7,7 +7,7 @@ use strongroom_admin::socket::request;
 use strongroom_hsm_cli::BackupServer;
 
 use super::serve::HSM_FOLDER;
-use crate::operator::Server;
+use crate::operator::{self, Server};
 use crate::{BoxError, config};
 
 #[derive(clap::Args)]
@@ -21,11 +21,14 @@ impl BackupServer for LocalServer {
         Ok(self.server.ask(request::BackUpHsms { cluster })?.id)
     }
 
-    fn hsm_sockets(&self) -> Option<PathBuf> {
-        let Some(path) = self.server.config() else {
-            return Some(self.server.folder().join(HSM_FOLDER));
+    fn hsm_sockets(&self) -> Result<PathBuf, BoxError> {
+        let (data, sockets) = match self.server.config().map(config::read).transpose()? {
+            Some(config) => (config.data, config.hsm.sockets),
+            None => (self.server.folder().to_owned(), None),
         };
-        let config = config::read(path).ok()?;
-        Some(config.hsm.sockets.unwrap_or(config.data.join(HSM_FOLDER)))
+        if operator::is_stopped(&data) {
+            return Err(format!("no server is running with {}", data.display()).into());
+        }
+        Ok(sockets.unwrap_or_else(|| data.join(HSM_FOLDER)))
     }
 }

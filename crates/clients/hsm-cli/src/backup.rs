@@ -13,8 +13,8 @@ pub trait BackupServer: clap::Args {
     /// Backs up `cluster`, and returns the ID of the backup.
     fn back_up(&self, cluster: String) -> Result<String, BoxError>;
 
-    /// Returns its folder of HSM sockets, unless its configuration is unreadable.
-    fn hsm_sockets(&self) -> Option<PathBuf>;
+    /// Returns its folder of HSM sockets, unless its configuration is unreadable or it is stopped.
+    fn hsm_sockets(&self) -> Result<PathBuf, BoxError>;
 }
 
 #[derive(Serialize)]

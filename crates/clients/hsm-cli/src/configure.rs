@@ -7,7 +7,7 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf, absolute};
 
 use serde::{Deserialize, Serialize};
-use strongroom_base::durable::folder_of;
+use strongroom_base::durable::{folder_of, refuse_link};
 use strongroom_base::saved;
 use strongroom_hsm_client::{Cluster, Configuration, Endpoint};
 
@@ -139,15 +139,22 @@ pub(super) struct NewCluster<'c> {
 impl NewCluster<'_> {
     /// Adds this cluster to the file at `path`.
     pub(super) fn save_in(&self, path: &Path) -> Result<(), CommandError> {
-        // The setups of two clusters can end at once. The file itself is replaced, so it cannot
-        // carry the lock.
-        let folder = folder_of(path);
-        let locked = fs::File::open(folder).and_then(|file| file.lock().map(|()| file));
-        let _lock = locked.map_err(|error| files::io_error(folder, &error))?;
+        let _lock = lock_folder(path)?;
         let text = self.added_to(path)?;
         match path.exists() {
             true => replace(path, &text),
             false => files::write_public(path, text.as_bytes()),
+        }
+    }
+
+    /// Fails if [`NewCluster::save_in`] would, and leaves the file's text as it is.
+    pub(super) fn check_fits(&self, path: &Path) -> Result<(), CommandError> {
+        let _lock = lock_folder(path)?;
+        self.added_to(path)?;
+        match path.exists() {
+            // Only an attempt shows that a file is immutable, mounted or in a sticky folder.
+            true => replace(path, &read(path)?),
+            false => refuse_link(path).map_err(|error| files::io_error(path, &error)),
         }
     }
 
@@ -168,6 +175,14 @@ impl NewCluster<'_> {
         };
         added.appended(path, &text, &existing)
     }
+}
+
+/// The setups of two clusters can run at once. The file itself is replaced, so its folder carries
+/// the lock.
+fn lock_folder(path: &Path) -> Result<fs::File, CommandError> {
+    let folder = folder_of(path);
+    let locked = fs::File::open(folder).and_then(|file| file.lock().map(|()| file));
+    locked.map_err(|error| files::io_error(folder, &error))
 }
 
 /// Returns the ID, or else the name, of the cluster that has `name` as its name or label.

@@ -1,5 +1,6 @@
 //! `setup`: a cluster that is ready for use, made with the calls of the tutorial. Each step first
-//! looks at what exists, so the same command continues after a failure.
+//! looks at what exists, so the same command continues after a failure. Whatever can be checked is
+//! checked before the cluster is created.
 //!
 //! INVARIANT: nobody else can become the cluster's admin. Its HSMs serve only once they have the
 //! cluster certificate, which reserves activation for a random password that only this user has.
@@ -7,11 +8,14 @@
 mod certificates;
 mod cluster;
 mod pending;
+mod route;
 
-use std::path::{Path, PathBuf, absolute};
+use std::io::Write;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use strongroom_base::Secret;
+use strongroom_base::durable::{Draft, PRIVATE_MODE};
 use strongroom_commands::api_client::Api;
 use strongroom_hsm_client::{ClientError, Configuration, Endpoint};
 use strongroom_key_protocol::application::{
@@ -19,13 +23,14 @@ use strongroom_key_protocol::application::{
 };
 use strongroom_key_protocol::error::ErrorCode;
 
-use self::cluster::{Mode, Server};
+use self::cluster::{ABSENT_CLUSTER, Mode, Server};
 use self::pending::Pending;
+use self::route::{Route, is_folder};
 use super::backup::BackupServer;
 use super::configure::{self, NewCluster};
 use super::connection::Connection;
 use super::response::{CommandError, CommandResult, Response};
-use crate::{input, terminal};
+use crate::{files, input, terminal};
 
 const ADMIN: &str = "admin";
 
@@ -90,6 +95,10 @@ impl<S: BackupServer> Arguments<S> {
             return Err(self.name_taken(&path));
         }
         let mut server = Server::open(&self.api)?;
+        let route = match self.address.is_empty() {
+            true => Route::find(self.local.hsm_sockets(), server.host()?)?,
+            false => Route::given(&self.address)?,
+        };
         let passwords = Passwords {
             admin: password(ADMIN, self.admin_password_file.as_deref())?,
             user: password(&self.username, self.user_password_file.as_deref())?,
@@ -103,9 +112,13 @@ impl<S: BackupServer> Arguments<S> {
         }
         let id = match found {
             Some(id) => id,
-            None => server.create(&pending, self.mode)?,
+            None => {
+                self.check_files(&path, &route)?;
+                server.check_permissions()?;
+                server.create(&pending, self.mode, self.hsms)?
+            }
         };
-        let response = self.complete(&mut server, &pending, &id, &path, &passwords);
+        let response = self.complete(&mut server, &pending, &id, &path, &route, &passwords);
         let response = response.map_err(|error| {
             CommandError::new(format!(
                 "{error}. The cluster {id} is not ready: run this command again to continue"
@@ -121,15 +134,16 @@ impl<S: BackupServer> Arguments<S> {
         pending: &Pending,
         id: &str,
         path: &Path,
+        route: &Route,
         passwords: &Passwords,
     ) -> CommandResult {
-        let ca = path.with_file_name(format!("{id}.crt"));
+        let ca = ca_path(path, id);
         server.add_hsms(id, self.hsms)?;
         server.initialize(id, pending, &ca)?;
         let new = NewCluster {
             id,
             name: &self.name,
-            addresses: &self.addresses(server, id)?,
+            addresses: &route.addresses(id),
             ca: &ca,
         };
         let configuration = Configuration::parse(path, &new.added_to(path)?);
@@ -164,23 +178,22 @@ impl<S: BackupServer> Arguments<S> {
         })
     }
 
-    /// Returns where the cluster's HSMs are, as `add-cluster` takes it.
-    fn addresses(&self, server: &Server, id: &str) -> Result<Vec<String>, CommandError> {
-        let of_cluster = |sockets: &Path| absolute(sockets.join(id)).ok();
-        let text = |folder: PathBuf| folder.to_string_lossy().into_owned();
-        if !self.address.is_empty() {
-            let resolve = |address: &String| {
-                let folder = of_cluster(Path::new(address)).filter(|_| is_folder(address));
-                folder.map_or_else(|| address.clone(), text)
-            };
-            return Ok(self.address.iter().map(resolve).collect());
-        }
-        let local = self.local.hsm_sockets();
-        let local = local.and_then(|sockets| of_cluster(&sockets));
-        Ok(vec![match local.filter(|folder| folder.is_dir()) {
-            Some(folder) => text(folder),
-            None => server.host()?,
-        }])
+    /// Fails unless the client's file and the CA's certificate beside it could be saved.
+    fn check_files(&self, path: &Path, route: &Route) -> Result<(), CommandError> {
+        // The client's file is valid only with the certificate of a CA.
+        let ca =
+            certificates::placeholder().map_err(|error| CommandError::new(error.to_string()))?;
+        let fault = |error| files::io_error(path, &error);
+        let mut draft =
+            Draft::beside(&ca_path(path, ABSENT_CLUSTER), PRIVATE_MODE).map_err(fault)?;
+        draft.file().write_all(ca.as_bytes()).map_err(fault)?;
+        let new = NewCluster {
+            id: ABSENT_CLUSTER,
+            name: &self.name,
+            addresses: &route.addresses(ABSENT_CLUSTER),
+            ca: draft.path(),
+        };
+        new.check_fits(path)
     }
 
     fn name_taken(&self, path: &Path) -> CommandError {
@@ -190,6 +203,11 @@ impl<S: BackupServer> Arguments<S> {
             self.name
         ))
     }
+}
+
+/// Returns the path of the CA's certificate for the cluster `id`, beside the client's file.
+fn ca_path(configuration: &Path, id: &str) -> PathBuf {
+    configuration.with_file_name(format!("{id}.crt"))
 }
 
 /// Logs in as the admin, after activating the cluster if necessary. Returns the password that worked.
@@ -285,8 +303,4 @@ fn address(text: &str) -> Result<String, String> {
         true => Ok(text.to_owned()),
         false => Endpoint::parse_address(text).map_err(|expected| format!("expected {expected}")),
     }
-}
-
-fn is_folder(address: &str) -> bool {
-    address.contains('/') && !address.contains("://")
 }

@@ -49,6 +49,12 @@ pub(super) fn issue(id: &str, hsm_certificate: &str, password: &[u8]) -> Result<
     })
 }
 
+/// Returns a certificate in PEM that stands for the CA's until the cluster exists.
+pub(super) fn placeholder() -> Result<String, BoxError> {
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    Ok(named("Placeholder").self_signed(&key)?.pem())
+}
+
 /// Returns whether `ca` has signed `cluster`.
 pub(super) fn is_signed_by(cluster: &str, ca: &str) -> bool {
     let (cluster, ca) = (decode(cluster), decode(ca));

@@ -4,17 +4,19 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use serde_json::Value;
 use strongroom_aws::cloudhsm::{
     Cluster, ClusterMode, ClusterState, CreateClusterRequest, CreateClusterResponse,
     CreateHsmRequest, CreateHsmResponse, DescribeClustersRequest, DescribeClustersResponse, Hsm,
-    HsmState, InitializeClusterRequest, InitializeClusterResponse, SubnetIds, TARGET_PREFIX,
+    HsmState, InitializeClusterRequest, InitializeClusterResponse, PLANNED_HSMS, SubnetIds,
+    TARGET_PREFIX,
 };
 use strongroom_aws::shape::{self, Shape};
 use strongroom_base::Clock as _;
 use strongroom_base::env::SystemClock;
 use strongroom_cli_common::table::printable;
 use strongroom_commands::api_client::{Api, ApiClient, Asked, unexpected};
-use strongroom_http_client::Service;
+use strongroom_http_client::{RequestError, Service};
 
 use super::certificates;
 use super::pending::Pending;
@@ -25,6 +27,10 @@ const CLOUDHSM: Service = Service {
     signing_name: "cloudhsm",
     target_prefix: Some(TARGET_PREFIX),
 };
+/// Stands for the new cluster in checks. It has the length of a real ID, and names its purpose in
+/// the audit log.
+pub(super) const ABSENT_CLUSTER: &str = "cluster-setupchecks";
+const NOT_FOUND: &str = "CloudHsmResourceNotFoundException";
 const HSM_TYPE: &str = "hsm2m.medium";
 /// Subnets cannot be added later, so the cluster gets one for each zone that it may come to use.
 const ZONES: u8 = 3;
@@ -92,8 +98,40 @@ impl Server {
         Ok(Some(id))
     }
 
-    /// Creates the cluster, and returns its ID.
-    pub(super) fn create(&mut self, pending: &Pending, mode: Mode) -> Result<String, CommandError> {
+    /// Fails unless the caller may add HSMs to a new cluster and initialize it. The API has no dry
+    /// run, but it authorizes a call before it looks for the cluster.
+    pub(super) fn check_permissions(&mut self) -> Result<(), CommandError> {
+        let zone = format!("{}a", self.0.current_region());
+        let add = CreateHsmRequest {
+            cluster_id: ABSENT_CLUSTER.into(),
+            availability_zone: zone.into(),
+            ip_address: None,
+        };
+        let initialize = InitializeClusterRequest {
+            cluster_id: ABSENT_CLUSTER.into(),
+            signed_cert: "".into(),
+            trust_anchor: "".into(),
+        };
+        for (operation, input) in [
+            ("CreateHsm", encode(&add)?),
+            ("InitializeCluster", encode(&initialize)?),
+        ] {
+            match self.0.try_call(operation, &input) {
+                Err(RequestError::Refused { code, .. }) if code == NOT_FOUND => {}
+                Err(error) => return Err(failed(self.0.explained(&error, &Asked::of(operation)))),
+                Ok(_) => return Err(failed(unexpected())),
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the cluster if the server has room for `hsms` HSMs, and returns its ID.
+    pub(super) fn create(
+        &mut self,
+        pending: &Pending,
+        mode: Mode,
+        hsms: u8,
+    ) -> Result<String, CommandError> {
         let subnets = (0..ZONES).map(|zone| pending.subnet(zone).into());
         let request = CreateClusterRequest {
             hsm_type: HSM_TYPE.into(),
@@ -104,7 +142,11 @@ impl Server {
             network_type: None,
             tag_list: None,
         };
-        let response: CreateClusterResponse = self.call("CreateCluster", &request)?;
+        let mut input = encode(&request)?;
+        if let Some(members) = input.as_object_mut() {
+            members.insert(PLANNED_HSMS.to_owned(), hsms.into());
+        }
+        let response: CreateClusterResponse = self.send("CreateCluster", &input)?;
         id_of(&response.cluster.unwrap_or_default())
     }
 
@@ -222,11 +264,21 @@ impl Server {
         operation: &str,
         request: &impl Shape,
     ) -> Result<Output, CommandError> {
-        let input = serde_json::from_slice(&shape::encode(request));
-        let input = input.map_err(|error| failed(error.into()))?;
-        let output = self.0.call(&Asked::of(operation), &input).map_err(failed)?;
+        self.send(operation, &encode(request)?)
+    }
+
+    fn send<Output: Shape>(
+        &mut self,
+        operation: &str,
+        input: &Value,
+    ) -> Result<Output, CommandError> {
+        let output = self.0.call(&Asked::of(operation), input).map_err(failed)?;
         shape::decode(output.to_string().as_bytes()).map_err(|_| failed(unexpected()))
     }
+}
+
+fn encode(request: &impl Shape) -> Result<Value, CommandError> {
+    serde_json::from_slice(&shape::encode(request)).map_err(|error| failed(error.into()))
 }
 
 fn hsms(cluster: &Cluster) -> impl Iterator<Item = &Hsm> {
