@@ -1,13 +1,13 @@
 //! The control protocol between the service and an HSM. The service starts the HSM, loads its
 //! stored records and stores its transactions. It sees no key, and of their attributes only those
-//! in [`crate::uses`]. Command numbers are never reused.
+//! in [`crate::uses`] and [`EventDetails`]. Command numbers are never reused.
 
 use crate::command::UnsealProgress;
 use crate::mode::Mode;
 use crate::status::Status;
 use crate::table::commands;
 use crate::uses::{Keys, UseQueue, Uses};
-use crate::wire::List;
+use crate::wire::{Field, List, Malformed, Reader, encode};
 
 pub use crate::table::Command;
 
@@ -16,8 +16,8 @@ pub const RECORDS_LENGTH_MAX: usize = 60 * 1024;
 
 /// Returns whether an [`Event`] with this operation and object reports a new token object.
 ///
-/// The service cannot read records, and [`Changes`] cannot gain a field, because nodes of different
-/// releases exchange it.
+/// The service cannot read records, and nodes of different releases exchange [`Changes`], so it
+/// has no field for this.
 pub fn creates_object(operation: &str, object: u64) -> bool {
     // A replicated user has the opcode of a replicated key, and no object.
     object != 0
@@ -238,6 +238,18 @@ crate::message! {
         /// The handle of the affected object, or 0.
         object: u64,
     }
+    /// The further details of an [`Event`]. Those that do not apply are empty.
+    #[derive(Clone, Debug, Default, PartialEq, Eq)]
+    EventDetails {
+        /// The label of the affected key.
+        label: String,
+        /// The names of the users who approved the command, separated by commas.
+        approvers: String,
+        /// What they approved, in words.
+        approved: String,
+        /// `request`, or `token` for a token of AWS's CloudHSM CLI.
+        approval_kind: String,
+    }
     /// A transaction, to be stored atomically if the stored head has the sequence number
     /// `previous`.
     Changes {
@@ -256,5 +268,36 @@ crate::message! {
         /// Whether the HSM has zeroized itself. It exits after the confirmation, and must never be
         /// started again.
         is_zeroized: bool,
+        /// The details of the events. This field must stay last.
+        details: Details,
+    }
+}
+
+/// The details of a transaction's events, in their order. Without any, the encoding is empty.
+#[derive(Default)]
+pub struct Details(pub List<EventDetails>);
+
+impl Field<'_> for Details {
+    fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        match reader.end() {
+            Ok(()) => Ok(Self::default()),
+            Err(Malformed) => reader.field().map(Self),
+        }
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        if !self.0.0.is_empty() {
+            self.0.write(out);
+        }
+    }
+}
+
+impl Changes {
+    /// Encodes the transaction as nodes exchange it. The details travel separately, because nodes
+    /// of version 0.7.0 refuse a transaction that has them.
+    pub fn encode_without_details(&self) -> Vec<u8> {
+        let mut bytes = encode(self);
+        bytes.truncate(bytes.len() - encode(&self.details).len());
+        bytes
     }
 }

@@ -40,6 +40,7 @@ pub(crate) const OPENED: Declaration =
 
 /// Every event of an HSM. A test compares its commands with the HSM's source.
 pub(crate) const EVENTS: Events = &[
+    ("CN_APPROVED_USE", &[]),
     ("CN_CERT_AUTH_STORE_CERT", &[ROUTINE_REACH]),
     ("CN_CHANGE_PSWD", &[LOCKED_OUT, PASSWORD_SET]),
     ("CN_CREATE_OBJECT", &[]),
@@ -55,6 +56,7 @@ pub(crate) const EVENTS: Events = &[
     ("CN_LOGIN", &[LOCKED_OUT]),
     ("CN_MODIFY_OBJECT", &[ROUTINE_LOSS]),
     ("CN_REGISTER_PUB_KEY", &[ROUTINE_REACH]),
+    ("CN_REVEAL_KEY", &[ROUTINE_REACH]),
     ("CN_SET_M_VALUE", &[QUORUM_CHANGED]),
     ("CN_SHARE_OBJECT", &[ROUTINE_REACH]),
     ("CN_TICKET_LOGIN", &[]),

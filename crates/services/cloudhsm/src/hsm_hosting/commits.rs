@@ -93,14 +93,15 @@ impl RecordVersions {
             (false, true) => Overdraft::Policy,
             _ => Overdraft::Allowed,
         };
-        for event in &changes.events.0 {
+        for (index, event) in changes.events.0.iter().enumerate() {
             if creates_object(&event.operation, event.object) {
                 commit = commit.with_key_material();
                 if !changes.is_zeroized {
                     overdraft = Overdraft::Refused;
                 }
             }
-            let record = events::of_hsm(&core.env, (cluster, hsm), event)?;
+            let details = changes.details.0.0.get(index);
+            let record = events::of_hsm(&core.env, (cluster, hsm), event, details)?;
             commit = commit.put_outbox(&record.event_id, &encoded(&record)?);
         }
         core.records.charge(cluster.account, commit, overdraft)

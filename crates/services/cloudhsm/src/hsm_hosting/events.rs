@@ -4,7 +4,7 @@ use strongroom_audit::{Record, Resource, Value};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::server_events;
 use strongroom_core::failure::Cause;
-use strongroom_key_protocol::control::Event;
+use strongroom_key_protocol::control::{Event, EventDetails};
 
 use crate::SERVICE;
 use crate::queries::ResourceName;
@@ -16,9 +16,11 @@ pub(super) fn of_hsm(
     env: &Env,
     (cluster, hsm): (&HsmClusterRecord, &str),
     event: &Event,
+    further: Option<&EventDetails>,
 ) -> Result<Record, Cause> {
     let (sequence, object) = (event.sequence.to_string(), event.object.to_string());
     let response = event.outcome.to_string();
+    let further = further.cloned().unwrap_or_default();
     let details = [
         ("clusterId", cluster.id.as_str()),
         ("hsmId", hsm),
@@ -26,7 +28,11 @@ pub(super) fn of_hsm(
         ("user", &event.user),
         ("subject", &event.subject),
         ("object", &object),
+        ("label", &further.label),
         ("response", &response),
+        ("approvers", &further.approvers),
+        ("approved", &further.approved),
+        ("approvalKind", &further.approval_kind),
     ];
     let details = Value::texts(details.into_iter().filter(|(_, text)| !text.is_empty()));
     Ok(Record {

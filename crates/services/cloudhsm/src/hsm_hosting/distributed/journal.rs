@@ -3,7 +3,6 @@
 
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::control::Changes as HsmChanges;
-use strongroom_key_protocol::wire::encode;
 
 use crate::records::{HostedHsmRecord, HsmHeadRecord, HsmJournalRecord, HsmOriginRecord};
 
@@ -14,7 +13,7 @@ const IDS_MAX: usize = 1024;
 /// Identifies a transaction. Its head alone does not: transactions that only add audit events can
 /// have the same one.
 pub(super) fn digest(changes: &HsmChanges) -> [u8; 32] {
-    sha256(&[&encode(changes)])
+    sha256(&[&changes.encode_without_details()])
 }
 
 /// Returns the ids that a transaction writes or deletes.

@@ -55,6 +55,9 @@ pub(super) struct Propose {
     /// Whether the node understands [`Verdict::Uncopied`]. Version 0.7.0 does not.
     #[n(4)]
     pub(super) knows_uncopied: Option<bool>,
+    /// The details of its events, in the same format. Version 0.7.0 neither sends nor records them.
+    #[cbor(n(5), with = "minicbor::bytes")]
+    pub(super) details: Option<Vec<u8>>,
 }
 
 impl Message for Propose {
@@ -133,7 +136,8 @@ pub(super) async fn lock_records(core: &Core, cluster: &ResourceName) -> WriteGu
 
 /// Returns `None` if this node does not lead.
 async fn decide(core: &Core, from: NodeId, proposal: &Propose) -> Option<Verdict> {
-    let Ok(changes) = decode::<HsmChanges>(&proposal.changes) else {
+    let details = proposal.details.as_deref().unwrap_or_default();
+    let Ok(changes) = decode::<HsmChanges>(&[&proposal.changes, details].concat()) else {
         return Some(Verdict::Refused);
     };
     let (name, hsm) = (&proposal.cluster, proposal.hsm.as_str());

@@ -251,9 +251,10 @@ impl<'r> Replica<'r> {
         let mut proposal = Propose {
             cluster: self.cluster.clone(),
             hsm: self.hsm.to_owned(),
-            changes: encode(changes),
+            changes: changes.encode_without_details(),
             term: 0,
             knows_uncopied: Some(true),
+            details: Some(encode(&changes.details)),
         };
         let mut may_be_stored = false;
         while self.progress.borrow().sequence < changes.sequence

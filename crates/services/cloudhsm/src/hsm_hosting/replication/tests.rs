@@ -44,6 +44,7 @@ fn first_changes() -> HsmChanges {
         events: List(Vec::new()),
         head: vec![1],
         is_zeroized: false,
+        details: Default::default(),
     }
 }
 

@@ -27,6 +27,7 @@ fn store(head: &mut HsmHeadRecord, hsm: &str, id: u64, deleted: &[u64]) -> [u8; 
         events: List(Vec::new()),
         head: Vec::new(),
         is_zeroized: false,
+        details: Default::default(),
     };
     head.journal = Some(append(Some(head), (&hsms(&["a", "b"]), hsm), &changes));
     head.sequence = changes.sequence;
@@ -76,4 +77,32 @@ fn the_journal_is_bounded() {
     }
     assert_eq!(changed_since(&head, 105).unwrap().len(), 1000);
     assert_eq!(changed_since(&head, 104), None);
+}
+
+#[test]
+fn details_travel_apart_from_a_transaction_and_do_not_change_its_digest() {
+    use strongroom_key_protocol::control::{Details, EventDetails};
+    use strongroom_key_protocol::wire::{decode, encode};
+
+    let transaction = |details| HsmChanges {
+        sequence: 1,
+        previous: 0,
+        records: List(Vec::new()),
+        deleted: List(Vec::new()),
+        events: List(Vec::new()),
+        head: Vec::new(),
+        is_zeroized: false,
+        details: Details(List(details)),
+    };
+    let details = vec![EventDetails {
+        approvers: "ann,ben".to_owned(),
+        ..EventDetails::default()
+    }];
+    let detailed = transaction(details.clone());
+    assert_eq!(digest(&detailed), digest(&transaction(Vec::new())));
+    // The encoding of version 0.7.0: two numbers, three empty lists, an empty head and a flag.
+    let sent = detailed.encode_without_details();
+    assert_eq!(sent, [&1_u64.to_be_bytes()[..], &[0; 14]].concat());
+    let received: HsmChanges = decode(&[sent, encode(&detailed.details)].concat()).unwrap();
+    assert_eq!(received.details.0.0, details);
 }
