@@ -81,6 +81,8 @@ pub(crate) fn is_for_repair(request: &RequestFrame<'_>) -> bool {
         | api::GetInheritedLabel::NUMBER
         | api::NewToken::NUMBER
         | api::ApproveToken::NUMBER
+        | api::NewRequest::NUMBER
+        | api::SubmitRequest::NUMBER
         | api::ListUsers::NUMBER
         | api::ListTrustAnchors::NUMBER
         | api::AddTrustAnchor::NUMBER

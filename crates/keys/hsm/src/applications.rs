@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
+use strongroom_approval::RequestFile;
 use strongroom_base::{Instant, Random, Secret, UnixMillis};
 use strongroom_key_protocol::application::{self as api, Role, TOKEN_SECONDS};
 use strongroom_key_protocol::error::ErrorCode;
@@ -38,6 +39,8 @@ pub(crate) struct Application {
     reauthentications: Mutex<VecDeque<(u64, Instant)>>,
     /// The quorum tokens that this application requested.
     pub(crate) tokens: Tokens,
+    /// The signed request for approval that was submitted last.
+    request: Mutex<Option<Arc<RequestFile>>>,
     /// A login that awaits its MFA signature, with the challenge and the time it was issued.
     pending_mfa: Mutex<Option<(Login, [u8; 32], Instant)>>,
     connections: AtomicUsize,
@@ -93,6 +96,7 @@ impl Application {
             operations: Operations::new(random),
             reauthentications: Mutex::default(),
             tokens: Tokens::default(),
+            request: Mutex::default(),
             pending_mfa: Mutex::default(),
             connections: AtomicUsize::new(0),
             guard: AtomicU8::new(0),
@@ -155,6 +159,14 @@ impl Application {
         }
     }
 
+    pub(crate) fn request(&self) -> Option<Arc<RequestFile>> {
+        lock(&self.request).clone()
+    }
+
+    pub(crate) fn set_request(&self, request: Option<RequestFile>) {
+        *lock(&self.request) = request.map(Arc::new);
+    }
+
     /// Logs the application in.
     ///
     /// # Errors
@@ -182,6 +194,7 @@ impl Application {
         self.objects().retain(is_public);
         self.operations.clear();
         self.tokens.clear();
+        self.set_request(None);
         lock(&self.reauthentications).clear();
         *lock(&self.pending_mfa) = None;
         state.epoch

@@ -321,7 +321,14 @@ pub(crate) fn authorize<'o>(
         return Err(rule.forbidden);
     }
     if let Some(service) = rule.approval.filter(|_| !ends_session_object) {
-        let needed = object.quorum(service);
+        // Wrapping other keys is the ordinary use of a wrapping key, and reveals nothing of it.
+        let is_free_use =
+            matches!(action, Action::Wrap | Action::Unwrap) && object.has_management_quorum_only();
+        let needed = if is_free_use {
+            0
+        } else {
+            object.quorum(service)
+        };
         if needed > 0 {
             requester.use_approval(service, object.handle, needed)?;
         }
@@ -396,8 +403,12 @@ fn is_key_action(action: Action) -> bool {
 /// §5.18.3).
 ///
 /// # Errors
-/// [`ErrorCode::KeyNotWrappable`] if either forbids the wrapping.
+/// [`ErrorCode::KeyNotWrappable`] if either forbids the wrapping, or if it would void a quorum.
 pub(crate) fn check_wrapping(wrapping: &Object, key: &Object) -> Result<(), ErrorCode> {
+    // Each of its users could decrypt or unwrap the result without approval.
+    if wrapping.handle == key.handle && key.has_management_quorum_only() {
+        return Err(ErrorCode::KeyNotWrappable);
+    }
     if key.flag(cka::WRAP_WITH_TRUSTED) && !wrapping.flag(cka::TRUSTED) {
         return Err(ErrorCode::KeyNotWrappable);
     }

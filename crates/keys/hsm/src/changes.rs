@@ -85,6 +85,14 @@ impl Edit {
         }
     }
 
+    /// Returns the object that the edit writes, if it writes one.
+    pub(crate) fn object(&self) -> Option<&Arc<Object>> {
+        match &self.record {
+            Some(Record::Object(object)) => Some(object),
+            _ => None,
+        }
+    }
+
     /// Whether the edit changes users, policies or trust anchors.
     pub(crate) fn affects_access(&self, records: &Records) -> bool {
         records.affects_access(self.id, self.record.as_ref())
@@ -115,6 +123,28 @@ pub(crate) struct AuditEvent {
     pub(crate) user: String,
     pub(crate) subject: String,
     pub(crate) object: u64,
+    pub(crate) details: api::EventDetails,
+}
+
+impl AuditEvent {
+    /// Returns the total length of its strings.
+    fn text_bytes(&self) -> usize {
+        let api::EventDetails {
+            label,
+            approvers,
+            approved,
+            approval_kind,
+        } = &self.details;
+        let texts = [
+            &self.user,
+            &self.subject,
+            label,
+            approvers,
+            approved,
+            approval_kind,
+        ];
+        self.operation.len() + texts.into_iter().map(String::len).sum::<usize>()
+    }
 }
 
 /// A set of edits that is committed atomically.

@@ -33,6 +33,8 @@ pub(crate) struct ClusterKeys {
     pub(crate) tickets: SealingKey,
     /// Computes the root of all records, and authenticates heads.
     pub(crate) heads: HmacSha256,
+    /// Binds requests for approval to the arguments of their commands.
+    pub(crate) requests: HmacSha256,
     /// The TLS key with which HSMs authenticate to applications.
     pub(crate) identity: EcKeyPair,
 }
@@ -77,6 +79,7 @@ impl ClusterKeys {
             replicas: SealingKey::new(&derive_key(b"strongroom hsm replicas v1")),
             tickets: SealingKey::new(&derive_key(b"strongroom hsm tickets v1")),
             heads: HmacSha256::new(derive_key(b"strongroom hsm heads v1").expose()),
+            requests: HmacSha256::new(derive_key(b"strongroom hsm requests v1").expose()),
             identity: identity(&root, &lineage)?,
         })
     }

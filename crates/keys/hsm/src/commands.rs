@@ -1,8 +1,10 @@
 //! Routes application commands to their implementations. A command that changes stored state
 //! replies only after its commit.
 
+mod approvals;
 mod commit;
 mod crypto;
+mod description;
 mod guard;
 mod init_token;
 mod keys;
@@ -11,6 +13,7 @@ mod multipart;
 mod objects;
 mod quorum;
 mod replication;
+mod requests;
 mod sharing;
 mod trust_anchors;
 mod users;
@@ -28,6 +31,7 @@ use strongroom_key_protocol::frame::RequestFrame;
 use strongroom_key_protocol::mode::Mode;
 use strongroom_key_protocol::wire::{self, Malformed};
 
+use self::approvals::Approvals;
 use crate::applications::{Application, Epoch, Login, LoginState};
 use crate::authorization::Caller;
 use crate::changes::AuditEvent;
@@ -49,6 +53,11 @@ pub(crate) struct RequestContext<'v> {
     pub(crate) now: Instant,
     /// The quorum tokens that the command has consumed.
     pub(crate) consumed: ConsumedTokens,
+    /// The approvals that the command has used, of tokens or of a request.
+    approvals: RefCell<Approvals>,
+    hsm: &'v Hsm,
+    /// The command that is being executed.
+    frame: &'v RequestFrame<'v>,
     login: Option<Login>,
     /// The access revision of the records before the command read anything.
     access_revision: u64,
@@ -60,9 +69,11 @@ pub(crate) struct RequestContext<'v> {
 impl ClusterState {
     fn context<'v>(
         &'v self,
+        hsm: &'v Hsm,
         application: &'v Arc<Application>,
-        now: Instant,
+        frame: &'v RequestFrame<'v>,
     ) -> RequestContext<'v> {
+        let now = hsm.clock.monotonic();
         self.ticket_logins.retry(&self.changes, now);
         let access_revision = self.records().access_revision();
         let LoginState { login, epoch } = self.revalidate(application);
@@ -81,6 +92,9 @@ impl ClusterState {
             user,
             now,
             consumed: ConsumedTokens::default(),
+            approvals: RefCell::default(),
+            hsm,
+            frame,
             login,
             access_revision,
             objects_read: RefCell::default(),
@@ -122,6 +136,7 @@ impl RequestContext<'_> {
             user: self.user.clone(),
             subject: String::new(),
             object,
+            details: Default::default(),
         }
     }
 }
@@ -137,26 +152,21 @@ impl Hsm {
             return connection.reply_error(id, error);
         }
         if api::is_retryable(request.command) {
-            if let Err(error) = self.execute_retryable(connection, &request) {
+            if let Err(error) = self.execute_retryable(connection, &request, 0) {
                 connection.reply_error(id, error);
             }
             return;
         }
-        self.execute_mutating(PendingReply {
-            connection: Arc::clone(connection),
-            frame: Arc::new(frame),
-            id,
-            retries: 0,
-            verifier: None,
-            provisional: Vec::new(),
-        });
+        self.execute_mutating(PendingReply::new(connection, frame, id));
     }
 
-    /// Executes a command that the client may safely send again.
+    /// Executes a command that the client may safely send again. It commits only if it has used an
+    /// approval, and `retries` counts the conflicts of those commits.
     fn execute_retryable(
-        &self,
-        connection: &Connection,
+        self: &Arc<Self>,
+        connection: &Arc<Connection>,
         request: &RequestFrame<'_>,
+        retries: u16,
     ) -> Result<(), ErrorCode> {
         let state = self.state.get().ok_or(ErrorCode::GeneralError)?;
         if request.command == api::Greet::NUMBER {
@@ -165,15 +175,24 @@ impl Hsm {
             return Ok(());
         }
         let application = connection.application()?;
-        let context = state.context(application, self.clock.monotonic());
+        let context = state.context(self, application, request);
         macro_rules! reply {
             ($method:ident) => {{
                 let result = self.$method(&context, &read(request)?);
-                self.count_uses(&context, connection, result.as_ref().err());
+                if retries == 0 {
+                    self.count_uses(&context, connection, result.as_ref().err());
+                }
                 if result.is_err() {
                     application.refund(context.epoch, &context.consumed);
                 }
-                connection.reply(request.id, result);
+                match result {
+                    Ok(reply) if context.is_approved() => {
+                        let frame = Secret::new(wire::encode(request));
+                        let pending = PendingReply::new(connection, frame, request.id);
+                        self.commit_use(&context, PendingReply { retries, ..pending }, reply);
+                    }
+                    result => connection.reply(request.id, result),
+                }
                 Ok(())
             }};
         }
@@ -224,7 +243,10 @@ impl Hsm {
         let frame = Arc::clone(&pending.frame);
         let request: RequestFrame<'_> =
             wire::decode(frame.expose()).map_err(|Malformed| ErrorCode::ArgumentsBad)?;
-        let context = state.context(connection.application()?, self.clock.monotonic());
+        if api::is_retryable(request.command) {
+            return self.execute_retryable(connection, &request, pending.retries);
+        }
+        let context = state.context(self, connection.application()?, &request);
         let is_retry = pending.retries > 0;
         let result = self.dispatch_mutating(&context, connection, pending, &request);
         if !is_retry {
@@ -272,7 +294,7 @@ impl Hsm {
             }
             api::Zeroize::NUMBER => {
                 let api::Zeroize {} = read(request)?;
-                self.zeroize(context, &pending)
+                self.zeroize(context, pending)
             }
             api::ShareKey::NUMBER => self.share_key(context, pending, &read(request)?),
             api::UnshareKey::NUMBER => self.unshare_key(context, pending, &read(request)?),
@@ -295,6 +317,8 @@ impl Hsm {
             api::NewChallenge::NUMBER => reply!(new_challenge),
             api::NewToken::NUMBER => reply!(new_token),
             api::ApproveToken::NUMBER => reply!(approve_token),
+            api::NewRequest::NUMBER => reply!(new_request),
+            api::SubmitRequest::NUMBER => reply!(submit_request),
             api::DeleteTokens::NUMBER => reply!(delete_tokens),
             api::CreateUser::NUMBER => self.create_user(context, pending, &read(request)?),
             api::DeleteUser::NUMBER => self.delete_user(context, pending, &read(request)?),
@@ -312,7 +336,11 @@ impl Hsm {
             api::DeriveKey::NUMBER => self.derive_key(context, pending, &read(request)?),
             api::EncapsulateKey::NUMBER => self.encapsulate_key(context, pending, &read(request)?),
             api::DecapsulateKey::NUMBER => self.decapsulate_key(context, pending, &read(request)?),
-            api::InitOperation::NUMBER => reply!(init_operation),
+            api::InitOperation::NUMBER => {
+                let started = self.init_operation(context, &read(request)?)?;
+                self.commit_visible_use(context, pending, started);
+                Ok(())
+            }
             api::UpdateOperation::NUMBER => reply!(update_operation),
             api::FinishOperation::NUMBER => reply!(finish_operation),
             api::CancelOperation::NUMBER => reply!(cancel_operation),

@@ -204,7 +204,8 @@ fn can_decrypt(caller: Caller, key: &Object) -> bool {
     }
     let can_enable = key.flag(cka::MODIFIABLE) && !key.is_locked(cka::DECRYPT);
     let can_export = key.flag(cka::EXTRACTABLE) && !key.flag(cka::WRAP_WITH_TRUSTED);
-    is_owner(caller, key) && (can_enable || can_export)
+    // A quorum keeps the owner from both, and nobody would approve the calls that replace them.
+    is_owner(caller, key) && (can_enable || can_export) && !key.has_management_quorum_only()
 }
 
 /// Whether `caller` owns `key` and was free to name its mechanisms. The list cannot be changed, so

@@ -127,6 +127,18 @@ pub(crate) struct PendingReply {
 }
 
 impl PendingReply {
+    /// Prepares the first run of the command `id`, which is in `frame`.
+    pub(crate) fn new(connection: &Arc<Connection>, frame: Secret<Vec<u8>>, id: u64) -> Self {
+        Self {
+            connection: Arc::clone(connection),
+            frame: Arc::new(frame),
+            id,
+            retries: 0,
+            verifier: None,
+            provisional: Vec::new(),
+        }
+    }
+
     /// The length of the command's frame.
     pub(crate) fn bytes(&self) -> usize {
         self.frame.expose().len()

@@ -34,6 +34,7 @@ mod source;
 mod ticket;
 mod ticket_logins;
 mod trust_anchors;
+mod used_requests;
 mod users;
 mod uses;
 mod vault;

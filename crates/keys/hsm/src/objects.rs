@@ -60,6 +60,21 @@ impl Object {
         })
     }
 
+    /// Creates a private data object without an owner, which no caller can see.
+    pub(crate) fn hidden(handle: u64, value: Vec<u8>) -> Self {
+        let mut attributes = AttributeSet::default();
+        attributes.set_number(cka::CLASS, class::DATA);
+        attributes.set_flag(cka::PRIVATE, true);
+        attributes.set(cka::VALUE, value);
+        Self {
+            handle,
+            owner: 0,
+            attributes: attributes.encode().into(),
+            sealed_key: Box::default(),
+            original: None,
+        }
+    }
+
     /// Returns a copy with other attributes.
     ///
     /// # Errors
@@ -133,10 +148,7 @@ impl Object {
 
     /// Returns the ids of the users that the key is shared with.
     pub(crate) fn sharers(&self) -> impl Iterator<Item = u32> {
-        let numbers = self.attributes().get(cka::SHARED_WITH).unwrap_or_default();
-        let (numbers, _) = numbers.as_chunks::<8>();
-        let numbers = numbers.iter().map(|number| u64::from_be_bytes(*number));
-        numbers.filter_map(|number| u32::try_from(number).ok())
+        decode_sharers(self.attributes().get(cka::SHARED_WITH).unwrap_or_default())
     }
 
     pub(crate) fn is_shared_with(&self, user: u32) -> bool {
@@ -162,6 +174,11 @@ impl Object {
     /// Whether this is a token key that no single user may manage.
     pub(crate) fn is_quorum_key(&self) -> bool {
         !self.is_session_object() && self.quorum(Service::KeyManagement) > 0
+    }
+
+    /// Whether managing this key needs approval, and using it does not.
+    pub(crate) fn has_management_quorum_only(&self) -> bool {
+        self.quorum(Service::KeyManagement) > 0 && self.quorum(Service::KeyUsage) == 0
     }
 
     /// Whether the attributes themselves are confidential, as for a private object that is not a
@@ -257,6 +274,13 @@ pub(crate) fn handle(random_bytes: [u8; 8], is_token: bool) -> u64 {
     } else {
         number | SESSION_BIT
     }
+}
+
+/// Returns the user ids in a value of `SHARED_WITH`.
+pub(crate) fn decode_sharers(value: &[u8]) -> impl Iterator<Item = u32> {
+    let (numbers, _) = value.as_chunks::<8>();
+    let numbers = numbers.iter().map(|number| u64::from_be_bytes(*number));
+    numbers.filter_map(|number| u32::try_from(number).ok())
 }
 
 /// Whether objects of this class are keys.

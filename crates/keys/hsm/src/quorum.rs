@@ -231,6 +231,11 @@ impl ConsumedTokens {
         self.all().push(token);
     }
 
+    /// Drops the tokens, so that they are not refunded.
+    pub(crate) fn forfeit(&self) {
+        self.all().clear();
+    }
+
     /// Returns the tokens to the application after a command that had no effect.
     pub(crate) fn refund(&self, tokens: &Tokens) {
         tokens.all().append(&mut self.all());

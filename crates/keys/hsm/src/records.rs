@@ -8,7 +8,7 @@ use strongroom_crypto::Unauthentic;
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_key_process::arena::Heap;
 use strongroom_key_protocol::application::{Role, Service};
-use strongroom_key_protocol::attribute::Attributes;
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
 use strongroom_key_protocol::error::ErrorCode;
 
 use crate::memory::has_room_for_objects;
@@ -17,6 +17,7 @@ use crate::objects::{Object, is_key};
 use crate::policies::{OVERRIDE_QUORUM_MIN, Policies};
 use crate::sealing::{IDENTITY_LENGTH, SealingKey};
 use crate::trust_anchors::TrustAnchors;
+use crate::used_requests::UsedRequests;
 use crate::users::User;
 
 /// The maximum number of token objects.
@@ -31,6 +32,9 @@ const POLICIES: u64 = 1 << 57;
 const LABEL: u64 = 1 << 59;
 /// The id of the trust anchors record.
 const ANCHORS: u64 = 1 << 58;
+/// The id of the record of used requests. Version 0.7.0 takes it for the handle of an object, so the
+/// record has the form of a hidden one, which that version loads and keeps.
+const USED_REQUESTS: u64 = 1 << 60;
 
 /// The unit of storage.
 #[derive(Clone)]
@@ -41,6 +45,7 @@ pub(crate) enum Record {
     TrustAnchors(Arc<TrustAnchors>),
     /// The token label of a development HSM.
     Label(Arc<str>),
+    UsedRequests(Arc<UsedRequests>),
 }
 
 impl Record {
@@ -52,6 +57,7 @@ impl Record {
             Self::Policies(_) => POLICIES,
             Self::TrustAnchors(_) => ANCHORS,
             Self::Label(_) => LABEL,
+            Self::UsedRequests(_) => USED_REQUESTS,
         }
     }
 
@@ -63,6 +69,7 @@ impl Record {
             Self::Policies(policies) => policies.encode(),
             Self::TrustAnchors(anchors) => anchors.encode(),
             Self::Label(label) => label.as_bytes().to_vec(),
+            Self::UsedRequests(used) => Object::hidden(USED_REQUESTS, used.encode()).encode(),
         };
         key.seal(random, &self.id().to_be_bytes(), &content)
     }
@@ -86,6 +93,11 @@ impl Record {
                     .map_err(|_| Unauthentic)?
                     .into(),
             )
+        } else if id == USED_REQUESTS {
+            let object = Object::decode(id, content).map_err(|_| Unauthentic)?;
+            let value = object.attributes().get(cka::VALUE).unwrap_or_default();
+            let used = UsedRequests::decode(value).map_err(|_| Unauthentic)?;
+            Self::UsedRequests(Arc::new(used))
         } else if id & USER == 0 {
             let object = Object::decode(id, content).map_err(|_| Unauthentic)?;
             Self::Object(Arc::new(object))
@@ -164,6 +176,7 @@ pub(crate) struct Records {
     policies: Policies,
     anchors: Arc<TrustAnchors>,
     label: Option<Arc<str>>,
+    used_requests: Arc<UsedRequests>,
     identities: HashMap<u64, Identity>,
     access_revision: u64,
     /// Objects go in this heap's ordinary memory, because they can be numerous and their key
@@ -243,6 +256,10 @@ impl Records {
         &self.anchors
     }
 
+    pub(crate) fn used_requests(&self) -> &UsedRequests {
+        &self.used_requests
+    }
+
     /// Returns the number of admins who have a key to approve with.
     pub(crate) fn approvers(&self) -> usize {
         self.approvers_except(0)
@@ -291,6 +308,58 @@ impl Records {
     /// every quorum of admins.
     pub(crate) fn needed_for_admin(&self) -> u8 {
         self.policies.most_needed().max(self.needed_for_votes())
+    }
+
+    /// Returns the approvals needed to choose the credentials of another user, who has this role
+    /// and, unless it is new, this id.
+    pub(crate) fn needed_for_credentials(&self, role: Role, user: Option<u32>) -> u8 {
+        match role {
+            Role::Admin => self.needed_for_admin(),
+            Role::CryptoUser => self.needed_for_user(user),
+        }
+    }
+
+    /// Returns the approvals needed to delete another user, or its signing key.
+    pub(crate) fn needed_for_removal(&self, role: Role, user: Option<u32>) -> u8 {
+        match role {
+            Role::Admin => self.needed_for_user(None).max(self.needed_for_votes()),
+            Role::CryptoUser => self.needed_for_user(user),
+        }
+    }
+
+    /// Returns the approvals that `user` needs to change its own signing key. A password alone must
+    /// not yield a vote in the quorum of a key: an admin chose it, or an application stores it.
+    pub(crate) fn needed_for_own_key(&self, user: &User) -> u8 {
+        let can_admins_approve = self.needed_for_votes() > 0;
+        // The users of other keys may register after the key's creation, so they must not depend on
+        // admins who cannot approve.
+        let is_guarded = |key: &Arc<Object>| {
+            key.is_quorum_key()
+                && key.is_used_by(user.id)
+                && (can_admins_approve || key.has_management_quorum_only())
+        };
+        match user.role {
+            Role::Admin if can_admins_approve => self.needed_for_admin(),
+            Role::CryptoUser if self.objects.values().any(is_guarded) => {
+                self.policies.needed_to_override()
+            }
+            Role::Admin | Role::CryptoUser => 0,
+        }
+    }
+
+    /// Returns the approvals needed to replace the policies with `new`.
+    pub(crate) fn needed_to_adopt(&self, new: &Policies) -> u8 {
+        let needed = self.policies.needed_to_adopt(new);
+        match self.policies.extends_tokens(new) {
+            true => needed.max(self.needed_for_all_keys()),
+            false => needed,
+        }
+    }
+
+    /// Returns the approvals needed to zeroize an HSM, which may be the last one that has the keys.
+    pub(crate) fn needed_for_zeroization(&self) -> u8 {
+        let needed = self.policies.needed(Service::Cluster);
+        needed.max(self.needed_for_all_keys())
     }
 
     /// Checks that every quorum of admins stays reachable without `user` as an approver.
@@ -368,8 +437,23 @@ impl Records {
             let users = 1 + self.existing_sharers(key.sharers()).len();
             let quorums =
                 [Service::KeyManagement, Service::KeyUsage].map(|service| key.quorum(service));
-            quorums.map(usize::from).contains(&users)
+            quorums.map(usize::from).contains(&users) || self.needs_vote_of(key, user)
         })
+    }
+
+    /// Whether the users of `key` who have a signing key reach its quorum only with `user`.
+    pub(crate) fn needs_vote_of(&self, key: &Object, user: u32) -> bool {
+        let voters = self.count_voters(key.sharers().chain([key.owner]));
+        let quorums =
+            [Service::KeyManagement, Service::KeyUsage].map(|service| key.quorum(service));
+        self.count_voters([user].into_iter()) > 0 && quorums.map(usize::from).contains(&voters)
+    }
+
+    /// Returns how many of `users` have a signing key. The others, such as applications, cannot vote.
+    pub(crate) fn count_voters(&self, users: impl Iterator<Item = u32>) -> usize {
+        let users = self.existing_sharers(users).into_iter();
+        let users = users.filter_map(|user| self.user(user));
+        users.filter(|user| user.mfa_key.is_some()).count()
     }
 
     /// Returns `sharers` without duplicates and deleted users. Deleting a user does not rewrite
@@ -404,6 +488,7 @@ impl Records {
             Record::Policies(policies) => self.policies = policies,
             Record::TrustAnchors(anchors) => self.anchors = anchors,
             Record::Label(label) => self.label = Some(label),
+            Record::UsedRequests(used) => self.used_requests = used,
         }
     }
 

@@ -68,6 +68,7 @@ impl TicketLogins {
             user,
             subject: String::new(),
             object: 0,
+            details: Default::default(),
         };
         let logins = Arc::clone(self);
         changes.submit(Change::audit(event, move |stored| {

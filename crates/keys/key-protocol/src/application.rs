@@ -41,6 +41,8 @@ pub const TRUST_ANCHOR_LENGTH_MAX: usize = 6980;
 /// The length of a quorum token: format (u16), service (u16), number (u32), key (u64), nonce (16
 /// bytes), user name (32 bytes, padded with zeros), seconds since the Unix epoch (u64), zero (u64).
 pub const TOKEN_LENGTH: usize = 80;
+/// The maximum length of the text of a request for approval, in bytes.
+pub const REQUEST_LENGTH_MAX: usize = 8192;
 /// Text in the subject of a cluster certificate, before a SHA-256 digest in lowercase hexadecimal
 /// digits. [`Activate`] then accepts only the password with that digest. The certificate is public,
 /// so that password must be random.
@@ -51,7 +53,8 @@ pub const REPORT_UNCOPIED: u32 = 1;
 /// The status of a successful change that the server could not copy to its backup journal. The
 /// reply has its usual body.
 pub const UNCOPIED: u16 = 0xffff;
-/// Commands from this number on store nothing, so a client can resend one whose outcome is unknown.
+/// Commands from this number on change no object, user or policy, so a client can resend one whose
+/// outcome is unknown.
 const RETRYABLE_FROM: u8 = 64;
 
 /// Whether a command may be sent again after its connection was lost.
@@ -84,8 +87,32 @@ crate::numbers! {
         Quorum = 4,
         /// Each use of a key that has a quorum.
         KeyUsage = 5,
-        /// Each change to a key that has a quorum, wrapping it, and wrapping or unwrapping with it.
+        /// Each change, export or deletion of a key that has a quorum. If its uses need approval
+        /// too, also wrapping or unwrapping with it.
         KeyManagement = 6,
+    }
+    /// The reason that a signed request does not approve a command.
+    Objection: u8 {
+        /// It describes another change. The subject is the name of the first line that differs.
+        OtherChange = 1,
+        /// It has been used.
+        Used = 2,
+        /// It has expired.
+        Expired = 3,
+        /// It expires more than a day from now, so a clock is wrong.
+        Postdated = 4,
+        /// No user has registered a signature's key. The subject is the key's fingerprint.
+        UnknownKey = 5,
+        /// The subject has signed, and may not approve this command.
+        NotAnApprover = 6,
+        /// The subject's signature does not match the text.
+        WrongSignature = 7,
+        /// Too few have signed. The subject lists them.
+        TooFew = 8,
+        /// Too few have signed, because the users in the subject have one key, which counts once.
+        SharedKey = 9,
+        /// The cluster cannot record another used request until an earlier one expires.
+        TooManyUsed = 10,
     }
     /// The action that an HSM takes when an admin has entered too many wrong passwords.
     LockoutPolicy: u8 {
@@ -158,7 +185,7 @@ commands! {
         signature: &'a [u8],
     } -> LoginStatus;
     /// Registers or removes a user's key for MFA and approvals. Users may set their own, and admins
-    /// any.
+    /// any. A key that can vote in the quorum of a key needs the approval of admins.
     8 SetMfaKey<'a> {
         /// The role.
         role: Role,
@@ -427,6 +454,25 @@ commands! {
         /// The name.
         name: &'a [u8],
     } -> ();
+    /// Composes the request that approves one command of the caller, and executes nothing.
+    50 NewRequest<'a> {
+        /// The number of the command.
+        command: u8,
+        /// Its encoded fields.
+        body: &'a [u8],
+    } -> RequestText;
+    /// Checks a signed request against a command. If there is no objection, that command of this
+    /// application succeeds once. A later request replaces this one.
+    51 SubmitRequest<'a> {
+        /// The number of the command.
+        command: u8,
+        /// Its encoded fields.
+        body: &'a [u8],
+        /// The reply to [`NewRequest`].
+        text: String,
+        /// The signatures of the approvers.
+        signatures: List<RequestSignature<'a>>,
+    } -> Verdict;
 
     /// Opens a connection. Every other command fails before it.
     64 Greet<'a> {
@@ -692,6 +738,33 @@ crate::message! {
         name: &'a [u8],
         /// The signature over the token's SHA-256 (PKCS #1 v1.5).
         signature: &'a [u8],
+    }
+    /// The reply to NewRequest.
+    RequestText {
+        /// The text that approvers sign, or empty if the command needs no approval.
+        text: String,
+    }
+    /// One approver's signature over a request.
+    RequestSignature<'a> {
+        /// The SHA-256 of the approver's SubjectPublicKeyInfo.
+        key: [u8; 32],
+        /// The signature over the SHA-256 of the text (PKCS #1 v1.5).
+        value: &'a [u8],
+    }
+    /// The reply to SubmitRequest.
+    Verdict {
+        /// The reason for a refusal, or empty if the request is accepted.
+        refusal: List<Refusal>,
+    }
+    /// The refusal of a signed request.
+    #[derive(Debug, PartialEq, Eq)]
+    Refusal {
+        /// The reason.
+        objection: Objection,
+        /// The line, key or users that the objection names, or empty.
+        subject: String,
+        /// The number of approvals required, if there are too few.
+        needed: u8,
     }
     /// A quorum token that has not been used.
     PendingToken {

@@ -15,8 +15,8 @@ use super::{Change, Edit, Head, Inner, Transaction};
 /// with the head they make 256 writes, the limit of the service's store.
 const BATCH_MAX: usize = LIST_MAX / 3;
 
-/// The encoded size of an audit event without its three strings.
-const EVENT_HEADER_BYTES: usize = 32;
+/// The encoded size of an audit event and its details, without their strings.
+const EVENT_HEADER_BYTES: usize = 40;
 
 /// A transaction under construction.
 pub(super) struct Draft<'r> {
@@ -140,9 +140,10 @@ impl<'r> Draft<'r> {
             })
             .collect();
         let record_bytes: usize = sealed.iter().flatten().map(|value| value.len() + 16).sum();
-        let event_bytes = change.event.as_ref().map_or(0, |event| {
-            EVENT_HEADER_BYTES + event.operation.len() + event.user.len() + event.subject.len()
-        });
+        let event_bytes = change
+            .event
+            .as_ref()
+            .map_or(0, |event| EVENT_HEADER_BYTES + event.text_bytes());
         let length = record_bytes + event_bytes;
         if self.bytes + length > RECORDS_LENGTH_MAX && !self.transaction.changes.is_empty() {
             return Some(change);
@@ -191,6 +192,9 @@ impl<'r> Draft<'r> {
             })
         });
         let events = List(events.collect());
+        let changes = self.transaction.changes.iter();
+        let details = changes.filter_map(|change| Some(change.event.as_ref()?.details.clone()));
+        let details = api::Details(List(details.collect()));
         let changes = api::Changes {
             sequence: head.sequence,
             previous: self.previous,
@@ -199,6 +203,7 @@ impl<'r> Draft<'r> {
             events,
             head: head.encode(&self.keys.heads),
             is_zeroized: self.transaction.is_zeroization,
+            details,
         };
         inner.transaction = Some(self.transaction);
         changes

@@ -64,6 +64,10 @@ fn a_transaction_fits_into_a_frame_with_its_audit_events() {
                 user: "a".repeat(31),
                 subject: String::new(),
                 object: handle,
+                details: api::EventDetails {
+                    label: "l".repeat(256),
+                    ..Default::default()
+                },
             }),
             done: Box::new(|outcome| assert_eq!(outcome, Ok(()))),
         });

@@ -38,6 +38,7 @@ impl RequestContext<'_> {
         // them.
         let depends_on_access = self.is_admin()
             || !self.consumed.is_empty()
+            || self.is_approved()
             || edits.iter().any(Edit::writes_quorum_key)
             || edits.iter().any(|edit| edit.affects_access(&records));
         ReadSet {
@@ -53,21 +54,72 @@ impl Hsm {
     pub(super) fn commit<R>(
         self: &Arc<Self>,
         context: &RequestContext<'_>,
-        mut pending: PendingReply,
+        pending: PendingReply,
         edits: Vec<Edit>,
         event: AuditEvent,
         reply: R,
     ) where
         R: for<'a> Field<'a> + Send + 'static,
     {
-        let (hsm, application) = (Arc::clone(self), Arc::clone(context.application));
-        let (epoch, consumed) = (context.epoch, context.consumed.clone());
         // An audit event alone ends no access, whatever else its transaction has.
         let watched = (!edits.is_empty()).then(|| self.watch_copy(&pending));
+        debug_assert_eq!(
+            edits.iter().any(Edit::creates_object),
+            creates_object(event.operation, event.object),
+            "the service recognizes key material by its event"
+        );
+        let event = context.with_details(event, &edits);
+        self.submit(context, pending, edits, Some(event), move |pending| {
+            let status = watched.map_or(SUCCESS, |status| status());
+            pending.connection.reply_success(pending.id, status, &reply);
+        });
+    }
+
+    /// Records an approved use of a key, and then sends `reply`.
+    pub(super) fn commit_use<R>(
+        self: &Arc<Self>,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
+        reply: R,
+    ) where
+        R: for<'a> Field<'a> + Send + 'static,
+    {
+        self.commit(context, pending, Vec::new(), context.use_event(), reply);
+    }
+
+    /// Sends the reply of a command that has created a session object or an operation, after
+    /// recording any approval. Other connections can already use the result, so a failure refunds
+    /// no token.
+    pub(super) fn commit_visible_use<R>(
+        self: &Arc<Self>,
+        context: &RequestContext<'_>,
+        pending: PendingReply,
+        reply: R,
+    ) where
+        R: for<'a> Field<'a> + Send + 'static,
+    {
+        if !context.is_approved() {
+            return pending.connection.reply(pending.id, Ok(reply));
+        }
+        context.consumed.forfeit();
+        self.commit_use(context, pending, reply);
+    }
+
+    /// Commits `edits` together with the use of the command's request for approval, if it has one,
+    /// and then calls `on_commit`.
+    pub(super) fn submit(
+        self: &Arc<Self>,
+        context: &RequestContext<'_>,
+        mut pending: PendingReply,
+        mut edits: Vec<Edit>,
+        event: Option<AuditEvent>,
+        on_commit: impl FnOnce(PendingReply) + Send + 'static,
+    ) {
+        let (hsm, application) = (Arc::clone(self), Arc::clone(context.application));
+        let (epoch, consumed) = (context.epoch, context.consumed.clone());
         let done = move |outcome: Result<(), CommitError>| {
             let Err(error) = outcome else {
-                let status = watched.map_or(SUCCESS, |status| status());
-                return pending.connection.reply_success(pending.id, status, &reply);
+                return on_commit(pending);
             };
             application.refund(epoch, &consumed);
             for handle in pending.provisional.drain(..) {
@@ -78,15 +130,11 @@ impl Hsm {
                 CommitError::NotStored => pending.connection.reply_error(pending.id, error.into()),
             }
         };
-        debug_assert_eq!(
-            edits.iter().any(Edit::creates_object),
-            creates_object(event.operation, event.object),
-            "the service recognizes key material by its event"
-        );
+        edits.extend(context.take_request_edit());
         context.state.changes.submit(Change {
             reads: context.read_set(&edits),
             edits,
-            event: Some(event),
+            event,
             done: Box::new(done),
         });
     }
@@ -183,11 +231,11 @@ impl Hsm {
         }
         let application = context.application;
         application.during(context.epoch, || application.add_objects(&session_objects))?;
+        pending.provisional = session_objects.iter().map(|object| object.handle).collect();
         let Some(first) = token_objects.first().map(|object| object.handle) else {
-            pending.connection.reply(pending.id, Ok(reply));
+            self.commit_visible_use(context, pending, reply);
             return Ok(());
         };
-        pending.provisional = session_objects.iter().map(|object| object.handle).collect();
         let create = |object| Edit::create(Record::Object(object));
         let edits = token_objects.into_iter().map(create).collect();
         let event = context.audit_event(operation, first);

@@ -395,6 +395,7 @@ fn audit_event(operation: &'static str, user: String, outcome: u16) -> AuditEven
         user,
         subject: String::new(),
         object: 0,
+        details: Default::default(),
     }
 }
 

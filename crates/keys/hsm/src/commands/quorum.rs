@@ -7,6 +7,7 @@ use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::{LIST_MAX, List};
 
 use super::RequestContext;
+use super::description::Need;
 use super::users::{require_admin, user_event};
 use crate::authorization::{Action, Caller, Requester, authorize};
 use crate::changes::Edit;
@@ -31,18 +32,31 @@ impl Requester for RequestContext<'_> {
         if self.consumed.has(service, key) {
             return Ok(());
         }
-        let object = self.object(key);
-        let still_approves = |user| {
-            let records = self.state.records();
-            let user = records.user(user);
-            user.is_some_and(|user| {
-                user.mfa_key.is_some() && self.may_approve(user, object.as_deref())
-            })
+        let need = Need {
+            service,
+            key,
+            approvals: needed,
         };
-        let subject = (service, key);
+        if self.use_request(need) {
+            return Ok(());
+        }
+        let object = self.object(key);
+        let approver = |user| {
+            let records = self.state.records();
+            let user = records.user(user)?;
+            let still_approves =
+                user.mfa_key.is_some() && self.may_approve(user, object.as_deref());
+            still_approves.then(|| user.name.clone())
+        };
         let tokens = &self.application.tokens;
-        self.consumed
-            .push(tokens.take(subject, needed, self.now, still_approves)?);
+        let token = tokens.take((service, key), needed, self.now, |user| {
+            approver(user).is_some()
+        })?;
+        self.note_token(
+            need,
+            token.approvers.iter().filter_map(|user| approver(*user)),
+        );
+        self.consumed.push(token);
         Ok(())
     }
 
@@ -71,10 +85,7 @@ impl RequestContext<'_> {
         role: Role,
         user: Option<u32>,
     ) -> Result<(), ErrorCode> {
-        let needed = match role {
-            Role::Admin => self.state.records().needed_for_admin(),
-            Role::CryptoUser => self.state.records().needed_for_user(user),
-        };
+        let needed = self.state.records().needed_for_credentials(role, user);
         self.require_quorum(Service::User, needed)
     }
 
@@ -87,27 +98,31 @@ impl RequestContext<'_> {
         role: Role,
         user: Option<u32>,
     ) -> Result<(), ErrorCode> {
-        let records = self.state.records();
-        let needed = match role {
-            Role::Admin => records
-                .needed_for_user(None)
-                .max(records.needed_for_votes()),
-            Role::CryptoUser => records.needed_for_user(user),
-        };
-        drop(records);
+        let needed = self.state.records().needed_for_removal(role, user);
         self.require_quorum(Service::User, needed)
     }
 
-    /// Consumes the approval to zeroize this HSM, which may be the last one that has the keys.
-    ///
-    /// # Errors
-    /// The same as [`Requester::use_approval`].
-    pub(super) fn require_approval_of_zeroization(&self) -> Result<(), ErrorCode> {
+    /// Returns the approvals that the caller needs to set or remove a signing key.
+    pub(super) fn needed_for_signing_key(
+        &self,
+        command: &api::SetMfaKey<'_>,
+    ) -> Result<u8, ErrorCode> {
+        let (caller, role) = (self.user_id()?, command.role);
         let records = self.state.records();
-        let needed = records.policies().needed(Service::Cluster);
-        let needed = needed.max(records.needed_for_all_keys());
-        drop(records);
-        self.require_quorum(Service::Cluster, needed)
+        let user = records.user_named(role, &name(command.name)?);
+        if let Some(user) = user.filter(|user| user.id == caller) {
+            let current = user.mfa_key.as_ref().map(|key| key.public.spki());
+            return Ok(match current.unwrap_or_default() == command.public {
+                true => 0,
+                false => records.needed_for_own_key(user),
+            });
+        }
+        require_admin(self)?;
+        let id = user.map(|user| user.id);
+        Ok(match command.public {
+            [] => records.needed_for_removal(role, id),
+            _ => records.needed_for_credentials(role, id),
+        })
     }
 
     /// Consumes the approval with which an admin manages `key` in place of its users, if it has a
@@ -129,7 +144,8 @@ impl RequestContext<'_> {
         records.user_named(role, name).map(|user| user.id)
     }
 
-    fn require_quorum(&self, service: Service, needed: u8) -> Result<(), ErrorCode> {
+    /// Consumes the approval of `needed` admins, unless that is 0.
+    pub(super) fn require_quorum(&self, service: Service, needed: u8) -> Result<(), ErrorCode> {
         match needed {
             0 => Ok(()),
             _ => self.use_approval(service, 0, needed),
@@ -138,7 +154,7 @@ impl RequestContext<'_> {
 
     /// Whether `user` may approve the caller's commands on `key`, or on the cluster if there is no
     /// key. Admins approve an admin's commands, and the key's users those of a crypto user.
-    fn may_approve(&self, user: &User, key: Option<&Object>) -> bool {
+    pub(super) fn may_approve(&self, user: &User, key: Option<&Object>) -> bool {
         match key.filter(|_| !self.is_admin()) {
             None => user.role == Role::Admin,
             Some(key) => user.role == Role::CryptoUser && key.is_used_by(user.id),
@@ -309,11 +325,7 @@ impl Hsm {
         command: &api::SetQuorumValue,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
-        let needed = match command.value {
-            0 | 1 => 0,
-            value if value <= QUORUM_MAX => value,
-            _ => return Err(ErrorCode::ArgumentsBad),
-        };
+        let needed = quorum_value(command.value)?;
         self.change_policies(context, pending, |records| {
             // A quorum that cannot be reached could never be changed again.
             if usize::from(needed) > records.approvers() {
@@ -368,11 +380,7 @@ impl Hsm {
         let records = context.state.records();
         let current = records.policies();
         let changed = change(&records);
-        let new = changed.unwrap_or(current);
-        let mut needed = current.needed_to_adopt(&new);
-        if current.extends_tokens(&new) {
-            needed = needed.max(records.needed_for_all_keys());
-        }
+        let needed = records.needed_to_adopt(&changed.unwrap_or(current));
         let edit = changed.map(|changed| Edit::put(&records, Record::Policies(changed)));
         drop(records);
         context.require_quorum(Service::Quorum, needed)?;
@@ -388,20 +396,13 @@ impl Hsm {
         pending: PendingReply,
         command: &api::SetMfaKey<'_>,
     ) -> Result<(), ErrorCode> {
-        let caller = context.user_id()?;
+        context.user_id()?;
         let name = name(command.name)?;
         let found = {
             let records = context.state.records();
             records.user_named(command.role, &name).cloned()
         };
-        let id = found.as_ref().map(|user| user.id);
-        if id != Some(caller) {
-            require_admin(context)?;
-            match command.public {
-                [] => context.require_approval_of_removal(command.role, id)?,
-                _ => context.require_approval_of_credentials(command.role, id)?,
-            }
-        }
+        context.require_quorum(Service::User, context.needed_for_signing_key(command)?)?;
         let user = found.ok_or(ErrorCode::ArgumentsBad)?;
         let mfa_key = match command.public {
             [] => None,
@@ -441,5 +442,14 @@ impl RequestContext<'_> {
                 .object(key)
                 .map_or(0, |object| object.quorum(token.service)),
         }
+    }
+}
+
+/// Returns the stored form of a quorum value, in which 0 stands for no quorum.
+pub(super) fn quorum_value(value: u8) -> Result<u8, ErrorCode> {
+    match value {
+        0 | 1 => Ok(0),
+        2..=QUORUM_MAX => Ok(value),
+        _ => Err(ErrorCode::ArgumentsBad),
     }
 }

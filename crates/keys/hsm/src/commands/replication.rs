@@ -22,7 +22,7 @@ use crate::records::{Record, Records, USERS_MAX};
 use crate::users::{User, name};
 
 const KEY: &[u8] = b"replica of a key";
-const USER: &[u8] = b"replica of a user";
+pub(super) const USER: &[u8] = b"replica of a user";
 /// The opcodes in the audit log of AWS CloudHSM.
 const EXPORT: &str = "CN_EXTRACT_MASKED_OBJECT_USER";
 const IMPORT: &str = "CN_INSERT_MASKED_OBJECT_USER";
@@ -166,7 +166,7 @@ impl Hsm {
 
     /// Opens a replica. It must be recent, because an old one could restore a key's former
     /// attributes or a user's former password.
-    fn open_replica(
+    pub(super) fn open_replica(
         &self,
         context: &RequestContext<'_>,
         kind: &[u8],

@@ -14,7 +14,7 @@ use crate::changes::AuditEvent;
 use crate::disclosure;
 use crate::hsm::Hsm;
 use crate::jobs::PendingReply;
-use crate::objects::is_key;
+use crate::objects::{decode_sharers, is_key};
 use crate::records::Records;
 use crate::users::name;
 
@@ -80,6 +80,9 @@ impl Hsm {
             // A key with too few users for its quorum may regain them one at a time.
             Err(ErrorCode::TooFewApprovers) if sharers.len() > before => {}
             checked => checked?,
+        }
+        if sharers.len() < before && context.state.records().needs_vote_of(&object, user) {
+            return Err(ErrorCode::TooFewApprovers);
         }
         let event = AuditEvent {
             subject: user_name,
@@ -165,8 +168,10 @@ impl Hsm {
 /// Resolves the user names in `SHARE_WITH` to ids, and checks that the key's quorum is reachable.
 ///
 /// # Errors
-/// [`ErrorCode::AttributeValueInvalid`] for an unknown name or an invalid quorum, and
-/// [`ErrorCode::TemplateInconsistent`] for a shared session object.
+/// [`ErrorCode::AttributeValueInvalid`] for an unknown name or an invalid quorum,
+/// [`ErrorCode::TemplateInconsistent`] for a shared session object, and
+/// [`ErrorCode::TooFewApprovers`] if too few users of a key with a quorum for management alone have
+/// a signing key.
 pub(super) fn resolve_sharers(
     set: &mut AttributeSet,
     owner: u32,
@@ -184,7 +189,17 @@ pub(super) fn resolve_sharers(
         }
         set_sharers(set, &records.existing_sharers(sharers.into_iter()));
     }
-    check_quorum(set).map_err(|_| ErrorCode::AttributeValueInvalid)
+    check_quorum(set).map_err(|_| ErrorCode::AttributeValueInvalid)?;
+    // The users of such a key cannot register later without the approval of admins.
+    if let (Some(needed @ 1..), None | Some(0)) =
+        (set.number(cka::MANAGE_QUORUM), set.number(cka::USE_QUORUM))
+    {
+        let users = decode_sharers(set.get(cka::SHARED_WITH).unwrap_or_default()).chain([owner]);
+        if u64::try_from(records.count_voters(users)).is_ok_and(|voters| voters < needed) {
+            return Err(ErrorCode::TooFewApprovers);
+        }
+    }
+    Ok(())
 }
 
 /// Returns the id of the crypto user `name`, who must not be the owner.
@@ -204,7 +219,7 @@ pub(super) fn set_sharers(set: &mut AttributeSet, sharers: &[u32]) {
     }
 }
 
-/// Checks that both quorum values are set or neither, and that the key has enough users for them.
+/// Checks that a quorum for use comes with one for management, and that the key has enough users.
 fn check_quorum(set: &AttributeSet) -> Result<(), ErrorCode> {
     let sharers = set.get(cka::SHARED_WITH).unwrap_or_default();
     let sharers = sharers.len() / size_of::<u64>();
@@ -215,7 +230,8 @@ fn check_quorum(set: &AttributeSet) -> Result<(), ErrorCode> {
     let (manage, use_) = (number(cka::MANAGE_QUORUM), number(cka::USE_QUORUM));
     let users = u64::try_from(sharers).unwrap_or(u64::MAX).saturating_add(1);
     let reachable = 2..=users.min(QUORUM_MAX.into());
-    if (manage, use_) == (0, 0) || reachable.contains(&manage) && reachable.contains(&use_) {
+    let is_use_valid = use_ == 0 || reachable.contains(&use_);
+    if (manage, use_) == (0, 0) || reachable.contains(&manage) && is_use_valid {
         Ok(())
     } else {
         Err(ErrorCode::TooFewApprovers)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strongroom_base::hex;
 use strongroom_crypto::digest::sha256;
-use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::application::{self as api, Role, Service};
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::List;
 
@@ -260,17 +260,25 @@ impl Hsm {
     pub(super) fn zeroize(
         self: &Arc<Self>,
         context: &RequestContext<'_>,
-        pending: &PendingReply,
+        pending: PendingReply,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
-        context.require_approval_of_zeroization()?;
-        let (connection, id) = (Arc::clone(&pending.connection), pending.id);
-        let status = self.watch_copy(pending);
-        let reply = move || connection.reply_success(id, status(), &());
-        context
-            .state
-            .changes
-            .zeroize(context.audit_event(ZEROIZE, 0), reply);
+        let needed = context.state.records().needed_for_zeroization();
+        context.require_quorum(Service::Cluster, needed)?;
+        let event = context.with_details(context.audit_event(ZEROIZE, 0), &[]);
+        let (hsm, status) = (Arc::clone(self), self.watch_copy(&pending));
+        let zeroize = move |pending: PendingReply| {
+            let (connection, id) = (pending.connection, pending.id);
+            let reply = move || connection.reply_success(id, status(), &());
+            if let Some(state) = hsm.state.get() {
+                state.changes.zeroize(event, reply);
+            }
+        };
+        // A zeroization writes no record, and its request must not work again on the next HSM.
+        match context.is_approved_by_request() {
+            true => self.submit(context, pending, Vec::new(), None, zeroize),
+            false => zeroize(pending),
+        }
         Ok(())
     }
 

@@ -1,18 +1,13 @@
-//! The RSA public key with which a user approves quorum tokens and, optionally, logs in.
+//! The RSA public key with which a user approves commands and, optionally, logs in.
 
-use strongroom_crypto::hash::Hash;
-use strongroom_crypto::rsa::{PublicKey, Signature, public_numbers};
+use strongroom_approval::PublicKey;
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::{Field, Malformed, Reader};
-
-/// The only supported key size.
-const BITS: usize = 2048;
 
 /// A user's registered public key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MfaKey {
-    /// A DER SubjectPublicKeyInfo.
-    public: Vec<u8>,
+    pub(crate) public: PublicKey,
     /// Whether logging in requires a signature.
     pub(crate) is_for_login: bool,
 }
@@ -30,7 +25,7 @@ impl MfaKey {
         signature: &[u8],
     ) -> Result<Self, ErrorCode> {
         let mfa_key = Self {
-            public: read(public)?.to_spki(),
+            public: PublicKey::from_spki(public).map_err(|_| ErrorCode::PublicKeyInvalid)?,
             is_for_login,
         };
         mfa_key.verify(digest, signature)?;
@@ -42,31 +37,21 @@ impl MfaKey {
     /// # Errors
     /// [`ErrorCode::SignatureInvalid`] if it does not match.
     pub(crate) fn verify(&self, digest: &[u8; 32], signature: &[u8]) -> Result<(), ErrorCode> {
-        let padding = Signature::Pkcs1(Some(Hash::Sha256));
-        let verified = read(&self.public)?.verify(padding, digest, signature);
+        let verified = self.public.verify_digest(digest, signature);
         verified.map_err(|_| ErrorCode::SignatureInvalid)
-    }
-}
-
-fn read(spki: &[u8]) -> Result<PublicKey, ErrorCode> {
-    let key = public_numbers(spki)
-        .and_then(|(modulus, exponent)| PublicKey::from_numbers(modulus, exponent));
-    match key {
-        Ok(key) if key.bits() == BITS => Ok(key),
-        _ => Err(ErrorCode::PublicKeyInvalid),
     }
 }
 
 impl Field<'_> for MfaKey {
     fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         Ok(Self {
-            public: reader.field()?,
+            public: PublicKey::from_spki(reader.field()?).map_err(|_| Malformed)?,
             is_for_login: reader.field()?,
         })
     }
 
     fn write(&self, out: &mut Vec<u8>) {
-        self.public.write(out);
+        self.public.spki().write(out);
         self.is_for_login.write(out);
     }
 }
