@@ -1,28 +1,98 @@
-//! Submits the signatures of a token file to the HSM, and explains why it rejects one.
+//! The options of commands that may need a quorum. This file submits the signatures of token files,
+//! and explains why the HSM rejects one; `requests.rs` does the same for requests.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use strongroom_hsm_client::ClientError;
-use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::application::{self as api, Command};
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::List;
 
 use super::connection::Connection;
 use super::credentials::Role;
 use super::response::CommandError;
-use super::tokens::{self, Approval, SignedToken};
+use super::tokens::{self, SignedToken};
+use super::{files, requests};
 use crate::output;
 
 /// The length of an RSA-2048 signature.
 const SIGNATURE_BYTES: usize = 256;
 
-/// Submits the approvals in the file, if one is given. The next command that needs them consumes
-/// them.
-pub(super) fn submit(connection: &Connection, path: Option<&Path>) -> Result<(), CommandError> {
-    let Some(path) = path else {
-        return Ok(());
-    };
-    let SignedToken { data, approvals } = tokens::read_token(path, key_role(connection))?;
+/// The options of a command that may need a quorum.
+#[derive(Default, clap::Args)]
+pub(super) struct Approval {
+    /// Change nothing, and write the request for this command's approvers to a new file
+    #[arg(long, value_name = "FILE", conflicts_with = "approval")]
+    request: Option<PathBuf>,
+    /// A signed request or token file; repeat the option for copies that were signed separately
+    #[arg(long, value_name = "FILE")]
+    approval: Vec<PathBuf>,
+}
+
+impl Approval {
+    /// Runs `command` with the approvals. With `--request`, it writes the request instead, and
+    /// [stops](CommandError::stop_with) the caller.
+    pub(super) fn call<'a, C: Command<'a>>(
+        &self,
+        connection: &Connection,
+        command: &C,
+    ) -> Result<C::Reply, CommandError> {
+        self.prepare(connection, command, None)?;
+        connection.call(command)
+    }
+
+    /// Like [`Self::call`], for a command that only the owner of `key` may run.
+    pub(super) fn call_as_owner<'a, C: Command<'a>>(
+        &self,
+        connection: &Connection,
+        key: u64,
+        command: &C,
+    ) -> Result<C::Reply, CommandError> {
+        self.prepare(connection, command, Some(key))?;
+        connection.call_as_owner(key, command)
+    }
+
+    /// Returns these options with further files of approvals.
+    pub(super) fn with_files<'p>(&self, more: impl Iterator<Item = &'p PathBuf>) -> Self {
+        Self {
+            request: self.request.clone(),
+            approval: self.approval.iter().cloned().chain(more.cloned()).collect(),
+        }
+    }
+
+    pub(super) fn is_given(&self) -> bool {
+        self.is_requested() || !self.approval.is_empty()
+    }
+
+    pub(super) fn is_requested(&self) -> bool {
+        self.request.is_some()
+    }
+
+    fn prepare<'a, C: Command<'a>>(
+        &self,
+        connection: &Connection,
+        command: &C,
+        owned_key: Option<u64>,
+    ) -> Result<(), CommandError> {
+        let explain = |error| connection.explain_for_owner::<C>(owned_key, error);
+        if let Some(path) = &self.request {
+            return requests::write(connection, (command, explain), path);
+        }
+        let mut copies = Vec::new();
+        for path in &self.approval {
+            let content = files::read(path)?;
+            match requests::parse(path, &content)? {
+                Some(copy) => copies.push(copy),
+                None => submit_token(connection, path, &content)?,
+            }
+        }
+        requests::submit(connection, (command, explain), copies)
+    }
+}
+
+/// Submits the signatures in a token file. The next command that needs them consumes them.
+fn submit_token(connection: &Connection, path: &Path, content: &[u8]) -> Result<(), CommandError> {
+    let SignedToken { data, approvals } = tokens::parse_token(path, content, key_role(connection))?;
     // One at a time, because the HSM does not say which signature of a list is invalid.
     for approval in &approvals {
         let command = api::ApproveToken {
@@ -86,9 +156,9 @@ fn check_token(connection: &Connection, data: &[u8]) -> Result<u64, CommandError
 fn diagnose_signer(
     connection: &Connection,
     key: u64,
-    approval: &Approval,
+    approval: &tokens::Approval,
 ) -> Result<String, CommandError> {
-    let Approval {
+    let tokens::Approval {
         role,
         name,
         signature,
@@ -112,7 +182,7 @@ fn diagnose_signer(
     };
     if !signer.can_approve {
         return Ok(format!(
-            "{name} has not registered a key; see user change-quorum"
+            "{name} has not registered a key; see user register-key"
         ));
     }
     if expected == Role::CryptoUser {

@@ -4,29 +4,10 @@ use std::path::PathBuf;
 
 use super::connection::Connection;
 use super::credentials::Role;
+use super::files;
 use super::filter::{self, Condition};
 use super::response::{CommandError, CommandResult, Response};
 use super::user_info::UserName;
-use super::{approvals, files};
-
-/// The `--approval` option of commands that may require a quorum.
-#[derive(clap::Args)]
-pub(super) struct Approval {
-    /// A signed token file, if this command requires quorum approval
-    #[arg(long, value_name = "FILE")]
-    approval: Option<PathBuf>,
-}
-
-impl Approval {
-    /// Submits the approvals to the HSM. The next command that needs them consumes them.
-    pub(super) fn submit(&self, connection: &Connection) -> Result<(), CommandError> {
-        approvals::submit(connection, self.approval.as_deref())
-    }
-
-    pub(super) fn is_given(&self) -> bool {
-        self.approval.is_some()
-    }
-}
 
 /// Selects a key.
 #[derive(clap::Args)]

@@ -8,7 +8,7 @@ use strongroom_key_protocol::error::ErrorCode;
 pub(super) const FIPS_MECHANISM: &str = "The cluster's FIPS mode or the key's rules refuse this \
     algorithm: ed25519, and rsa-pkcs except for signatures, need a NON_FIPS cluster";
 
-/// Why an admin needs approvals in a cluster whose policies ask for none.
+/// Why admins must approve a command for which the policies ask for no approval.
 pub(super) const KEY_QUORUM: &str = "Quorum approval is required for this operation, because it \
     could defeat the quorum of a key: two admins with registered keys must approve";
 
@@ -19,9 +19,22 @@ pub(super) fn find<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> 
         .or_else(|| key_cause::<C>(code))
 }
 
+/// Returns what to run if the command `C` lacks its quorum.
+pub(super) fn approval_remedy<'a, C: Command<'a>>() -> &'static str {
+    match C::NUMBER {
+        api::InitOperation::NUMBER => {
+            "Each use of this key needs approval, which this command cannot submit: use a key whose quorum is only for management"
+        }
+        _ => {
+            "To get approval, run this command of `strongroom cloudhsm` with `--request change.request`, have each approver run `strongroom approve change.request`, and then run it with `--approval change.request`"
+        }
+    }
+}
+
 /// Returns the service of the quorum token that approves the command `C`.
 pub(super) fn approving_service<'a, C: Command<'a>>(role: api::Role) -> &'static str {
     match (role, C::NUMBER) {
+        (_, api::SetMfaKey::NUMBER) => "user",
         (api::Role::CryptoUser, api::Sign::NUMBER | api::InitOperation::NUMBER) => "key-usage",
         (api::Role::CryptoUser, _) | (_, api::DestroyObject::NUMBER | api::SetTrusted::NUMBER) => {
             "key-management"
@@ -151,6 +164,12 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         ) => {
             "Invalid modulus size or attribute value: RSA keys have 2048 to 4096 bits, in steps of 256"
         }
+        (
+            api::GenerateKey::NUMBER | api::GenerateKeyPair::NUMBER | api::UnwrapKey::NUMBER,
+            ErrorCode::TooFewApprovers,
+        ) => {
+            "Too few of the key's users can approve: each approver must first run user register-key, and be its owner or in --share-crypto-users"
+        }
         (api::DestroyObject::NUMBER, ErrorCode::ActionProhibited) => {
             "The key has destroyable=false"
         }
@@ -168,7 +187,7 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "A key can be shared with at most 64 users"
         }
         (api::UnshareKey::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few users would be left for the key's quorum: share it with another user first"
+            "Too few users would be left for the key's quorum: first share it with another user who has registered a key"
         }
         (api::Sign::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
             "Signing needs a private key with sign=true"

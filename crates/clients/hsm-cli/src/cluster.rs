@@ -6,10 +6,10 @@ use strongroom_hsm_client::Endpoint;
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::mode::Mode;
 
-use super::arguments::Approval;
+use super::approvals::Approval;
 use super::credentials::{self, Password};
 use super::mtls;
-use super::response::{CommandResult, Response};
+use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
 
 #[derive(clap::Subcommand)]
@@ -97,8 +97,7 @@ impl Command {
             Self::LockoutPolicy { set, approval } => lockout_policy(session, *set, approval),
             Self::Zeroize { approval, .. } => {
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
-                connection.call(&api::Zeroize {})?;
+                approval.call(connection, &api::Zeroize {})?;
                 Response::message("HSM zeroized successfully")
             }
         }
@@ -120,12 +119,17 @@ fn lockout_policy(
     set: Option<LockoutPolicy>,
     approval: &Approval,
 ) -> CommandResult {
+    if set.is_none() && approval.is_requested() {
+        return Err(CommandError::new("--request needs a change: add --set"));
+    }
     if let Some(policy) = set {
         let connection = session.logged_in()?;
-        approval.submit(connection)?;
-        connection.call(&api::SetLockoutPolicy {
-            policy: policy.into(),
-        })?;
+        approval.call(
+            connection,
+            &api::SetLockoutPolicy {
+                policy: policy.into(),
+            },
+        )?;
     }
     let policies = session.cluster()?.call(&api::GetPolicies {})?;
     Response::success(&Policy {

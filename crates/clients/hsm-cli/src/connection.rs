@@ -1,7 +1,6 @@
 //! A connection to a cluster: its login, and HSM commands whose errors are explained to the user.
 
 use std::collections::VecDeque;
-use std::io::{self, IsTerminal};
 
 use strongroom_base::env::SystemClock;
 use strongroom_base::{Clock as _, Secret};
@@ -89,19 +88,27 @@ impl Connection {
         key: u64,
         command: &C,
     ) -> Result<C::Reply, CommandError> {
-        self.send(command).map_err(|error| {
-            if matches!(error, ClientError::Refused(_))
-                && !self.is_admin()
-                && let Ok(access) = self.hsm.call(&GetAccess { key })
-                && !self.is(Role::CryptoUser, &access.owner)
-            {
-                return CommandError::new(format!(
-                    "Only the key's owner, {}, may do this",
-                    access.owner
-                ));
-            }
-            self.explain::<C>(error)
-        })
+        self.send(command)
+            .map_err(|error| self.explain_for_owner::<C>(Some(key), error))
+    }
+
+    /// Translates an error of the command `C`, which only the owner of `key` may run if there is one.
+    pub(super) fn explain_for_owner<'a, C: Command<'a>>(
+        &self,
+        key: Option<u64>,
+        error: ClientError,
+    ) -> CommandError {
+        if let (ClientError::Refused(_), Some(key)) = (error, key)
+            && !self.is_admin()
+            && let Ok(access) = self.hsm.call(&GetAccess { key })
+            && !self.is(Role::CryptoUser, &access.owner)
+        {
+            return CommandError::new(format!(
+                "Only the key's owner, {}, may do this",
+                access.owner
+            ));
+        }
+        self.explain::<C>(error)
     }
 
     /// Lists all users of the cluster.
@@ -120,26 +127,14 @@ impl Connection {
     }
 
     fn explain<'a, C: Command<'a>>(&self, error: ClientError) -> CommandError {
-        // Scripts compare the response with AWS's text, so the remedy goes to standard error.
-        if error == ClientError::Refused(ErrorCode::QuorumRequired)
-            && let Some(user) = &self.user
-            && (!user.tokens.is_empty() || io::stderr().is_terminal())
-        {
-            let service = causes::approving_service::<C>(user.role.into());
-            output::note(&format!(
-                "This command needs an approved token of the service {service}: see quorum token-sign generate"
-            ));
-        }
         let cause = match error {
             ClientError::Refused(ErrorCode::MechanismInvalid)
                 if self.hsm.mode() == Ok(Mode::Fips) =>
             {
                 Some(causes::FIPS_MECHANISM)
             }
-            ClientError::Refused(ErrorCode::QuorumRequired)
-                if self.is_admin() && self.has_no_admin_quorum() =>
-            {
-                Some(causes::KEY_QUORUM)
+            ClientError::Refused(ErrorCode::QuorumRequired) => {
+                return self.explain_missing_quorum::<C>();
             }
             ClientError::Refused(code) if !self.lacks_trust_anchor(code) => causes::find::<C>(code),
             _ => None,
@@ -148,6 +143,29 @@ impl Connection {
         if let ClientError::Refused(code) = error {
             explained.code = Some(code);
         }
+        explained
+    }
+
+    fn explain_missing_quorum<'a, C: Command<'a>>(&self) -> CommandError {
+        let remedy = causes::approval_remedy::<C>();
+        if let Some(user) = self.user.as_ref().filter(|user| !user.tokens.is_empty()) {
+            let service = causes::approving_service::<C>(user.role.into());
+            output::note(&format!(
+                "This command needs an approved token of the service {service}: see quorum token-sign generate"
+            ));
+        }
+        let is_for_key_quorum = match self.is_admin() {
+            true => self.has_no_admin_quorum(),
+            false => C::NUMBER == api::SetMfaKey::NUMBER,
+        };
+        let mut explained = if is_for_key_quorum {
+            CommandError::new(format!("{}. {remedy}", causes::KEY_QUORUM))
+        } else {
+            // Scripts compare the response with AWS's text, so the remedy goes to standard error.
+            output::note(remedy);
+            self.explain_general(ErrorCode::QuorumRequired.into())
+        };
+        explained.code = Some(ErrorCode::QuorumRequired);
         explained
     }
 

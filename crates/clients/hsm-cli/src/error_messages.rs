@@ -51,7 +51,7 @@ fn text(code: ErrorCode) -> &'static str {
         ErrorCode::KeyFunctionNotPermitted => "The attributes of the key do not allow this",
         ErrorCode::KeyUnextractable => "The key is not extractable",
         ErrorCode::KeyNotWrappable => {
-            "The key cannot be wrapped with this wrapping key: it requires a trusted key, does not match the wrap template, or came from RSA-OAEP or HKDF's extract step under a protective template"
+            "The key cannot be wrapped with this wrapping key: it requires a trusted key, does not match the wrap template, is itself the wrapping key and has a quorum, or came from RSA-OAEP or HKDF's extract step under a protective template"
         }
         ErrorCode::KeySizeRange => "The mechanism does not support this key size",
         ErrorCode::KeyTypeInconsistent
@@ -112,7 +112,7 @@ fn text(code: ErrorCode) -> &'static str {
             "This user requires MFA: use login … mfa-token-sign --token FILE in the shell"
         }
         ErrorCode::TooFewApprovers => {
-            "Too few users can approve: first register their keys with user change-quorum"
+            "Too few users can approve: each must first run user register-key"
         }
         ErrorCode::OperationNotInitialized => {
             "The operation was interrupted or timed out: try again"

@@ -1,7 +1,7 @@
 //! Reads input files, and replaces output files atomically.
 
 use std::fs::{self, File, OpenOptions, Permissions};
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -53,6 +53,31 @@ pub(super) fn write(path: &Path, content: &[u8]) -> Result<(), CommandError> {
         file.write_all(content)
             .map_err(|error| io_error(path, &error))
     })
+}
+
+/// Like [`write`], but never replaces a file.
+pub(super) fn write_new(path: &Path, content: &[u8]) -> Result<(), CommandError> {
+    let written = Draft::beside(path, DEFAULT_MODE).and_then(|mut draft| {
+        draft.write_all(content)?;
+        draft.create()
+    });
+    written.map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => CommandError::new(format!(
+            "{} already exists: delete it, or name another file",
+            path.display()
+        )),
+        _ => io_error(path, &error),
+    })
+}
+
+/// Fails if [`write`] could not create a file at `path`.
+pub(super) fn check_writable(path: &Path) -> Result<(), CommandError> {
+    let checked = match fs::metadata(path) {
+        Ok(metadata) if metadata.is_dir() => Err(ErrorKind::IsADirectory.into()),
+        Ok(metadata) if !metadata.is_file() => Ok(()),
+        _ => Draft::beside(path, DEFAULT_MODE).map(drop),
+    };
+    checked.map_err(|error| io_error(path, &error))
 }
 
 /// Like [`write`], for a secret that only the owner of the file may read.

@@ -24,6 +24,7 @@ mod login;
 mod mtls;
 mod quorum;
 mod replicate;
+mod requests;
 mod response;
 mod session;
 mod setup;
@@ -170,7 +171,7 @@ fn report(result: CommandResult) -> ExitCode {
 }
 
 fn execute(command: &Command, session: &mut Session) -> CommandResult {
-    match command {
+    let result = match command {
         Command::Cluster(command) => command.run(session),
         Command::Login(arguments) => arguments.run(session),
         Command::Logout => login::log_out(session),
@@ -180,5 +181,6 @@ fn execute(command: &Command, session: &mut Session) -> CommandResult {
         Command::Quorum(command) => command.run(session),
         Command::Encrypt(arguments) => arguments.encrypt(session),
         Command::Decrypt(arguments) => arguments.decrypt(session),
-    }
+    };
+    result.or_else(CommandError::into_result)
 }

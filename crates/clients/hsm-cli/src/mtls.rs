@@ -8,7 +8,7 @@ use serde::Serialize;
 use strongroom_aws::pem;
 use strongroom_key_protocol::application as api;
 
-use super::arguments::Approval;
+use super::approvals::Approval;
 use super::attributes::parse_number;
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
@@ -92,8 +92,7 @@ impl Command {
                     )));
                 };
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
-                let added = connection.call(&api::AddTrustAnchor { certificate })?;
+                let added = approval.call(connection, &api::AddTrustAnchor { certificate })?;
                 Response::success(&Registered {
                     trust_anchor: added.into(),
                 })
@@ -107,8 +106,7 @@ impl Command {
                 let number =
                     number.ok_or_else(|| CommandError::new("There is no such trust anchor"))?;
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
-                connection.call(&api::RemoveTrustAnchor { number })?;
+                approval.call(connection, &api::RemoveTrustAnchor { number })?;
                 Response::message("Trust anchor deregistered successfully")
             }
             Self::ListTrustAnchors => {
@@ -133,9 +131,8 @@ impl Command {
             }
             Self::SetEnforcement { level, approval } => {
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
                 let is_required = *level == Level::Cluster;
-                connection.call(&api::SetMtlsEnforcement { is_required })?;
+                approval.call(connection, &api::SetMtlsEnforcement { is_required })?;
                 Response::message(match level {
                     Level::None => "Mtls enforcement level set to None successfully",
                     Level::Cluster => "Mtls enforcement level set to Cluster successfully",

@@ -7,7 +7,8 @@ use serde::Serialize;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application as api;
 
-use super::arguments::{Approval, find_handle};
+use super::approvals::Approval;
+use super::arguments::find_handle;
 use super::attributes::reference;
 use super::filter::Condition;
 use super::response::{CommandError, CommandResult, Response};
@@ -153,12 +154,11 @@ impl Command {
                 approval,
             } => {
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
                 let command = api::SetQuorumValue {
                     service: (*service).into(),
                     value: *value,
                 };
-                connection.call(&command)?;
+                approval.call(connection, &command)?;
                 Response::success(&"Set Quorum Value successful")
             }
             TokenSign::ListTimeouts => {
@@ -174,11 +174,13 @@ impl Command {
                 approval,
             } => {
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
-                connection.call(&api::SetTokenSeconds {
-                    generated: generated.unwrap_or_default(),
-                    approved: approved.unwrap_or_default(),
-                })?;
+                approval.call(
+                    connection,
+                    &api::SetTokenSeconds {
+                        generated: generated.unwrap_or_default(),
+                        approved: approved.unwrap_or_default(),
+                    },
+                )?;
                 Response::success(&"Set token timeout successful")
             }
         }

@@ -3,8 +3,10 @@
 
 use serde::Serialize;
 use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::error::ErrorCode;
 
-use super::arguments::{Approval, Filter, UserArguments};
+use super::approvals::Approval;
+use super::arguments::{Filter, UserArguments};
 use super::connection::Connection;
 use super::key_info::Key;
 use super::response::{CommandError, CommandResult, Response};
@@ -72,10 +74,14 @@ impl Clusters {
 
 impl ReplicateKey {
     pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let key = self.filter.find_handle(self.clusters.source(session)?)?;
+        if self.approval.is_given() {
+            self.check_destination(session, key)?;
+        }
         let source = self.clusters.source(session)?;
-        let key = self.filter.find_handle(source)?;
-        self.approval.submit(source)?;
-        let replica = source.call_as_owner(key, &api::ExportKeyReplica { key })?;
+        let replica = self
+            .approval
+            .call_as_owner(source, key, &api::ExportKeyReplica { key })?;
         let destination = self.clusters.destination(session)?;
         let imported = destination.call(&api::ImportKeyReplica {
             sealed: &replica.sealed,
@@ -84,6 +90,37 @@ impl ReplicateKey {
             key: Key::for_user(destination, &imported)?,
             message: "Successfully replicated key",
         })
+    }
+
+    /// Finds the usual reasons for a refused import before the export uses up its approval.
+    fn check_destination(&self, session: &mut Session, key: u64) -> Result<(), CommandError> {
+        let source = self.clusters.source(session)?;
+        let serial = source.greeting.serial.clone();
+        // Admins cannot see the users of a key.
+        let access = source.hsm.call(&api::GetAccess { key }).ok();
+        let destination = self.clusters.destination(session)?;
+        let users = destination.list_users()?;
+        let exists = |name: &String| {
+            let mut users = users.iter();
+            users.any(|user| user.role == api::Role::CryptoUser && user.name == *name)
+        };
+        let lacks_user = |access: api::Access| {
+            !exists(&access.owner) || !access.shared_with.0.iter().all(exists)
+        };
+        let code = if destination.greeting.serial != serial {
+            ErrorCode::DataInvalid
+        } else if destination
+            .hsm
+            .call(&api::GetObject { object: key })
+            .is_ok()
+        {
+            ErrorCode::ActionProhibited
+        } else if access.is_some_and(lacks_user) {
+            ErrorCode::ArgumentsBad
+        } else {
+            return Ok(());
+        };
+        Err(destination.explain_for_owner::<api::ImportKeyReplica<'_>>(None, code.into()))
     }
 }
 
@@ -95,10 +132,12 @@ impl ReplicateUser {
             name: self.target.username.as_bytes(),
         })?;
         let destination = self.clusters.destination(session)?;
-        self.approval.submit(destination)?;
-        let imported = destination.call(&api::ImportUserReplica {
-            sealed: &replica.sealed,
-        })?;
+        let imported = self.approval.call(
+            destination,
+            &api::ImportUserReplica {
+                sealed: &replica.sealed,
+            },
+        )?;
         Response::success(&ReplicatedUser {
             user: UserInfo::from(&imported),
             message: "Successfully replicated user",

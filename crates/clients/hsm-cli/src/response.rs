@@ -9,6 +9,7 @@ use strongroom_key_protocol::error::ErrorCode;
 pub(super) type CommandResult = Result<Response, CommandError>;
 
 /// A serialized response.
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Response(String);
 
 /// An error message for the user. It never contains a secret.
@@ -17,6 +18,8 @@ pub(super) struct CommandError {
     message: String,
     /// The HSM's error code, for commands that can name a more specific cause.
     pub(super) code: Option<ErrorCode>,
+    /// The response of a command that has stopped early, as `--request` asks it to.
+    response: Option<Response>,
 }
 
 #[derive(Serialize)]
@@ -66,7 +69,21 @@ impl CommandError {
         Self {
             message: message.into(),
             code: None,
+            response: None,
         }
+    }
+
+    /// Stops a command before its change, and makes it succeed with `data`.
+    pub(super) fn stop_with(data: &impl Serialize) -> Self {
+        Self {
+            response: Some(Response(serialize(0, data))),
+            ..Self::new("The command has stopped before its change")
+        }
+    }
+
+    /// Returns the response of [`Self::stop_with`], or else this error.
+    pub(super) fn into_result(mut self) -> CommandResult {
+        self.response.take().ok_or(self)
     }
 }
 

@@ -39,7 +39,7 @@ pub(super) enum Service {
     Registration,
     /// Use a key
     KeyUsage,
-    /// Change, share and wrap a key
+    /// Change, share, export and delete a key
     KeyManagement,
 }
 
@@ -145,7 +145,7 @@ pub(super) fn write_proof(
 
 /// Reads the signature from a file that [`write_proof`] wrote.
 pub(super) fn read_proof(path: &Path) -> Result<Vec<u8>, CommandError> {
-    let file: ProofFile = read(path)?;
+    let file: ProofFile = parse(path, &files::read(path)?)?;
     let signed = file.tokens.first().map(|token| token.signed.as_str());
     let signed = signed.filter(|signed| !signed.trim().is_empty());
     decode(
@@ -214,10 +214,14 @@ pub(super) struct Approval {
     pub(super) signature: Vec<u8>,
 }
 
-/// Reads a file that [`write_token`] wrote, with at least one signature. `key_role` is the role of
+/// Reads the `content` of a file that [`write_token`] wrote, with at least one signature. `key_role` is the role of
 /// those who approve a key's token.
-pub(super) fn read_token(path: &Path, key_role: Role) -> Result<SignedToken, CommandError> {
-    let mut file: ApprovalFile = read(path)?;
+pub(super) fn parse_token(
+    path: &Path,
+    content: &[u8],
+    key_role: Role,
+) -> Result<SignedToken, CommandError> {
+    let mut file: ApprovalFile = parse(path, content)?;
     // A prepared file may list officers who have not signed.
     file.signatures
         .retain(|entry| !entry.signature.trim().is_empty());
@@ -280,8 +284,8 @@ fn write(path: &Path, file: &impl Serialize) -> Result<(), CommandError> {
     files::write(path, text.as_bytes())
 }
 
-fn read<T: for<'d> Deserialize<'d>>(path: &Path) -> Result<T, CommandError> {
-    let text = saved::decode(&files::read(path)?);
+fn parse<T: for<'d> Deserialize<'d>>(path: &Path, content: &[u8]) -> Result<T, CommandError> {
+    let text = saved::decode(content);
     let text = text.map_err(|_| file_error(path, saved::NOT_TEXT))?;
     let json = join_wrapped_strings(text.expose().as_bytes());
     serde_json::from_slice(&json).map_err(|error| {

@@ -7,7 +7,8 @@ use strongroom_base::Secret;
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::error::ErrorCode;
 
-use super::arguments::{Approval, UserArguments};
+use super::approvals::Approval;
+use super::arguments::UserArguments;
 use super::connection::{Connection, mfa_required};
 use super::credentials::{self, Credentials, Password, Role};
 use super::replicate;
@@ -62,7 +63,9 @@ pub(super) enum Command {
     /// Enable or disable multi-factor authentication (MFA) for a user
     #[command(subcommand)]
     ChangeMfa(mfa::ChangeMfa),
-    /// Register your public key for quorum approval
+    /// Register your key for approvals, and create it if you have none
+    RegisterKey(mfa::RegisterKey),
+    /// Register a public key for approvals with a signed token, as AWS's CLI does
     #[command(subcommand)]
     ChangeQuorum(mfa::ChangeQuorum),
 }
@@ -91,22 +94,26 @@ impl Command {
             } => {
                 let connection = session.logged_in()?;
                 let password = credentials::new_password(password.password.as_ref())?;
-                approval.submit(connection)?;
-                connection.call(&api::CreateUser {
-                    role: target.role.into(),
-                    name: target.username.as_bytes(),
-                    password: password.expose().as_bytes(),
-                })?;
+                approval.call(
+                    connection,
+                    &api::CreateUser {
+                        role: target.role.into(),
+                        name: target.username.as_bytes(),
+                        password: password.expose().as_bytes(),
+                    },
+                )?;
                 target.response()
             }
             Self::Delete { target, approval } => {
                 let connection = session.logged_in()?;
                 check_is_other(connection, target.role, &target.username)?;
-                approval.submit(connection)?;
-                connection.call(&api::DeleteUser {
-                    role: target.role.into(),
-                    name: target.username.as_bytes(),
-                })?;
+                approval.call(
+                    connection,
+                    &api::DeleteUser {
+                        role: target.role.into(),
+                        name: target.username.as_bytes(),
+                    },
+                )?;
                 target.response()
             }
             Self::ChangePassword {
@@ -122,24 +129,28 @@ impl Command {
                     mfa::check_single_approval_suffices(connection, target, approval)?;
                 }
                 let password = credentials::new_password(password.password.as_ref())?;
-                approval.submit(connection)?;
                 if removes_key {
                     check_password(connection, &password)?;
-                    mfa::deregister(connection, target)?;
+                    mfa::deregister(connection, target, approval)?;
+                    change_password(connection, target, &password, &Approval::default())?;
+                } else {
+                    change_password(connection, target, &password, approval)?;
                 }
-                change_password(connection, target, &password)?;
                 target.response()
             }
             Self::Unlock { target, approval } => {
                 let connection = session.logged_in()?;
-                approval.submit(connection)?;
-                connection.call(&api::UnlockUser {
-                    role: target.role.into(),
-                    name: target.username.as_bytes(),
-                })?;
+                approval.call(
+                    connection,
+                    &api::UnlockUser {
+                        role: target.role.into(),
+                        name: target.username.as_bytes(),
+                    },
+                )?;
                 target.response()
             }
             Self::Replicate(arguments) => arguments.run(session),
+            Self::RegisterKey(arguments) => arguments.run(session),
             Self::ChangeMfa(command) => command.run(session),
             Self::ChangeQuorum(command) => command.run(session),
         }
@@ -179,13 +190,17 @@ pub(super) fn change_password(
     connection: &mut Connection,
     target: &UserArguments,
     password: &Secret<String>,
+    approval: &Approval,
 ) -> Result<(), CommandError> {
-    connection.call(&api::ChangePassword {
-        role: target.role.into(),
-        name: target.username.as_bytes(),
-        current: connection.current_password(target.role, &target.username),
-        password: password.expose().as_bytes(),
-    })?;
+    approval.call(
+        connection,
+        &api::ChangePassword {
+            role: target.role.into(),
+            name: target.username.as_bytes(),
+            current: connection.current_password(target.role, &target.username),
+            password: password.expose().as_bytes(),
+        },
+    )?;
     if connection.is(target.role, &target.username) {
         // The HSM has ended all logins that used the old password.
         let _logged_out = connection.log_out();

@@ -7,6 +7,7 @@ use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, 
 use super::context::{self, Context, call_as_owner};
 use super::options::Options;
 use super::status::{Failure, Outcome};
+use crate::approvals::Approval;
 use crate::attributes::{Value, display};
 use crate::key::change::set_trusted;
 
@@ -80,7 +81,12 @@ pub(super) fn set(context: &mut Context, options: &Options<'_>) -> Result<(), Fa
         (cka::TRUSTED, _) => {
             let is_trusted = options.flag("VALUE")?;
             let connection = context.session.logged_in()?;
-            return Ok(set_trusted(connection, key, is_trusted)?);
+            return Ok(set_trusted(
+                connection,
+                key,
+                is_trusted,
+                &Approval::default(),
+            )?);
         }
         (cka::LABEL | cka::ID, _) => change.set(number, options.text("VALUE")?),
         (_, Some(Kind::Flag)) => change.set_flag(number, options.flag("VALUE")?),

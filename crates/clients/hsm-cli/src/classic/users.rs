@@ -8,6 +8,7 @@ use strongroom_key_protocol::error::ErrorCode;
 use super::context::{Context, confirm, per_server};
 use super::options::Options;
 use super::status::{Failure, Outcome};
+use crate::approvals::Approval;
 use crate::arguments::UserArguments;
 use crate::connection::{Connection, mfa_required};
 use crate::credentials::{Credentials, Role};
@@ -144,8 +145,13 @@ pub(super) fn change_password(context: &mut Context, options: &Options<'_>) -> O
             username: name.to_owned(),
             role: role(role_name)?,
         };
-        user::change_password(context.session.logged_in()?, &target, &password)
-            .map_err(change_failure)?;
+        user::change_password(
+            context.session.logged_in()?,
+            &target,
+            &password,
+            &Approval::default(),
+        )
+        .map_err(change_failure)?;
     }
     let result = succeeded(context, "changePswd")?;
     Ok(format!(

@@ -6,7 +6,7 @@ use serde::Serialize;
 use strongroom_key_protocol::application as api;
 
 use super::{KeyFilter, SignatureRequest};
-use crate::arguments::Approval;
+use crate::approvals::Approval;
 use crate::attributes::reference;
 use crate::filter;
 use crate::response::{CommandResult, Response};
@@ -32,13 +32,15 @@ impl Signer {
     pub(super) fn run(&self, session: &mut Session, request: &SignatureRequest) -> CommandResult {
         let connection = session.crypto_user()?;
         let key = filter::find_one(&connection.hsm, &self.key.key_filter)?.handle;
-        self.approval.submit(connection)?;
-        let signature = connection.call(&api::Sign {
-            mechanism: request.mechanism,
-            parameter: request.parameter.clone(),
-            key,
-            data: &request.input,
-        })?;
+        let signature = self.approval.call(
+            connection,
+            &api::Sign {
+                mechanism: request.mechanism,
+                parameter: request.parameter.clone(),
+                key,
+                data: &request.input,
+            },
+        )?;
         Response::success(&Signed {
             key_reference: reference(key),
             signature: STANDARD.encode(signature.data.expose()),

@@ -9,7 +9,8 @@ use strongroom_crypto::{der, rsa};
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class, key_type};
 
-use crate::arguments::{Approval, Filter};
+use crate::approvals::Approval;
+use crate::arguments::Filter;
 use crate::connection::Connection;
 use crate::filter;
 use crate::key_info::Key;
@@ -76,8 +77,8 @@ impl Delete {
     pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         let connection = session.logged_in()?;
         let object = self.filter.find_handle(connection)?;
-        self.approval.submit(connection)?;
-        connection.call_as_owner(object, &api::DestroyObject { object })?;
+        self.approval
+            .call_as_owner(connection, object, &api::DestroyObject { object })?;
         Response::message("Key deleted successfully")
     }
 }
@@ -89,10 +90,10 @@ impl SetAttribute {
         }
         let connection = session.crypto_user()?;
         let key = filter::find_one(&connection.hsm, &self.filter.filter)?;
-        self.approval.submit(connection)?;
         let class = Attributes::from_encoded(&key.attributes).number(cka::CLASS);
         let change = template::change(class.unwrap_or_default(), &self.name, &self.value)?;
-        connection.call_as_owner(
+        self.approval.call_as_owner(
+            connection,
             key.handle,
             &api::SetAttributes {
                 object: key.handle,
@@ -113,8 +114,7 @@ impl SetAttribute {
         let is_trusted = is_trusted
             .ok_or_else(|| CommandError::new("The attribute trusted must be true or false"))?;
         let key = self.filter.find_handle(connection)?;
-        self.approval.submit(connection)?;
-        set_trusted(connection, key, is_trusted)?;
+        set_trusted(connection, key, is_trusted, &self.approval)?;
         Response::message("Attribute set successfully")
     }
 }
@@ -124,8 +124,9 @@ pub(crate) fn set_trusted(
     connection: &Connection,
     key: u64,
     is_trusted: bool,
+    approval: &Approval,
 ) -> Result<(), CommandError> {
-    connection.call(&api::SetTrusted { key, is_trusted })?;
+    approval.call(connection, &api::SetTrusted { key, is_trusted })?;
     // Scripts may parse both output streams as JSON.
     let may_warn = is_trusted && stderr().is_terminal();
     // The change has succeeded even if this query fails.

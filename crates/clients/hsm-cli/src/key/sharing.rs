@@ -5,7 +5,8 @@ use std::io::{IsTerminal as _, stderr};
 use strongroom_key_protocol::application::{self as api, QUORUM_MAX};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet};
 
-use crate::arguments::{Approval, Filter, UserArguments};
+use crate::approvals::Approval;
+use crate::arguments::{Filter, UserArguments};
 use crate::connection::Connection;
 use crate::credentials::Role;
 use crate::filter;
@@ -19,10 +20,11 @@ pub(crate) struct Sharing {
     /// Crypto users to share the key with
     #[arg(long, num_args = 1.., value_name = "USERNAME")]
     share_crypto_users: Vec<String>,
-    /// The number of the key's users who must approve managing it: 2 to 8
+    /// The number of the key's users who must approve changing, exporting or deleting it: 2 to 8
     #[arg(long)]
     manage_key_quorum_value: Option<u8>,
-    /// The number of the key's users who must approve each use of it: 2 to 8
+    /// The number of the key's users who must also approve each use: 2 to 8; omit it for a
+    /// key that applications use
     #[arg(long)]
     use_key_quorum_value: Option<u8>,
 }
@@ -33,10 +35,11 @@ pub(crate) struct PrivateKeySharing {
     /// Crypto users to share the private key with
     #[arg(long, num_args = 1.., value_name = "USERNAME")]
     share_crypto_users: Vec<String>,
-    /// The number of the private key's users who must approve managing it: 2 to 8
+    /// The number of the private key's users who must approve changing, exporting or deleting it: 2 to 8
     #[arg(long)]
     manage_private_key_quorum_value: Option<u8>,
-    /// The number of the private key's users who must approve each use of it: 2 to 8
+    /// The number of the private key's users who must also approve each use: 2 to 8; omit it for a
+    /// key that applications use
     #[arg(long)]
     use_private_key_quorum_value: Option<u8>,
 }
@@ -70,12 +73,14 @@ fn add_to(
     }
     match values.map(Option::unwrap_or_default) {
         [0, 0] => Ok(()),
-        [manage @ 2..=QUORUM_MAX, usage @ 2..=QUORUM_MAX] => {
+        [manage @ 2..=QUORUM_MAX, usage @ (0 | 2..=QUORUM_MAX)] => {
             template.set_number(cka::MANAGE_QUORUM, manage.into());
-            template.set_number(cka::USE_QUORUM, usage.into());
+            if usage > 0 {
+                template.set_number(cka::USE_QUORUM, usage.into());
+            }
             Ok(())
         }
-        [2..=u8::MAX, 2..=u8::MAX] => Err(CommandError::new(format!(
+        [2..=u8::MAX, 0 | 2..=u8::MAX] => Err(CommandError::new(format!(
             "A quorum value is at most {QUORUM_MAX}"
         ))),
         _ => Err(CommandError::new(
@@ -118,7 +123,7 @@ pub(super) fn check(connection: &Connection, template: &AttributeSet) -> Result<
         output::note(
             "warning: fewer than two admins have registered a key, so one admin can create \
              another, and with both defeat this key's quorum. Have two people register as admins \
-             with user change-quorum token-sign register.",
+             with user register-key.",
         );
     }
     Ok(())
@@ -153,7 +158,8 @@ impl Share {
     pub(super) fn share(&self, session: &mut Session) -> CommandResult {
         let connection = session.crypto_user()?;
         let key = self.prepare(connection)?;
-        connection.call_as_owner(
+        self.approval.call_as_owner(
+            connection,
             key,
             &api::ShareKey {
                 key,
@@ -166,7 +172,8 @@ impl Share {
     pub(super) fn unshare(&self, session: &mut Session) -> CommandResult {
         let connection = session.crypto_user()?;
         let key = self.prepare(connection)?;
-        connection.call_as_owner(
+        self.approval.call_as_owner(
+            connection,
             key,
             &api::UnshareKey {
                 key,
@@ -176,7 +183,7 @@ impl Share {
         Response::message("Key unshared successfully")
     }
 
-    /// Checks the user, submits any approvals and returns the key's handle.
+    /// Checks the user, and returns the key's handle.
     fn prepare(&self, connection: &Connection) -> Result<u64, CommandError> {
         if self.target.role != Role::CryptoUser {
             return Err(CommandError::new(
@@ -184,8 +191,6 @@ impl Share {
             ));
         }
         check_users(&connection.list_users()?, &[self.target.username.as_str()])?;
-        let key = filter::find_one(&connection.hsm, &self.filter.filter)?.handle;
-        self.approval.submit(connection)?;
-        Ok(key)
+        Ok(filter::find_one(&connection.hsm, &self.filter.filter)?.handle)
     }
 }

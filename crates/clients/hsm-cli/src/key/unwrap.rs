@@ -10,7 +10,8 @@ use strongroom_key_protocol::mechanism::{self as ckm, GCM_IV_BYTES};
 
 use super::sharing::{self, Sharing};
 use super::wrap_algorithm::{Algorithm, Bytes, WrapMechanism, hexadecimal};
-use crate::arguments::{Approval, Data, Filter};
+use crate::approvals::Approval;
+use crate::arguments::{Data, Filter};
 use crate::filter;
 use crate::key_info::{Key, OneKey, note_check_value};
 use crate::response::{CommandError, CommandResult, Response};
@@ -128,14 +129,16 @@ impl UnwrapKeys {
         let connection = session.crypto_user()?;
         sharing::check(connection, &template)?;
         let unwrapping = filter::find_one(&connection.hsm, &self.filter.filter)?;
-        self.approval.submit(connection)?;
-        let created = connection.call(&api::UnwrapKey {
-            mechanism: mechanism.number,
-            parameter: mechanism.parameter.clone(),
-            unwrapping: unwrapping.handle,
-            wrapped,
-            template: Attributes::from_encoded(&template.encode()),
-        });
+        let created = self.approval.call(
+            connection,
+            &api::UnwrapKey {
+                mechanism: mechanism.number,
+                parameter: mechanism.parameter.clone(),
+                unwrapping: unwrapping.handle,
+                wrapped,
+                template: Attributes::from_encoded(&template.encode()),
+            },
+        );
         let created = created.map_err(|error| match error.code {
             Some(ErrorCode::TemplateInconsistent) => {
                 template_conflict(&unwrapping, &template).unwrap_or(error)

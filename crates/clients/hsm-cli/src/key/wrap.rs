@@ -10,11 +10,12 @@ use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::mechanism::{self as ckm, GCM_IV_BYTES};
 
 use super::wrap_algorithm::{Algorithm, WrapMechanism};
+use crate::approvals::Approval;
 use crate::attributes::reference;
+use crate::files;
 use crate::filter::{self, Condition};
 use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
-use crate::{approvals, files};
 
 /// The key arguments of `key wrap`.
 #[derive(clap::Args)]
@@ -29,11 +30,13 @@ pub(crate) struct WrapKeys {
     #[arg(long, value_name = "FILE")]
     path: Option<PathBuf>,
     /// A signed token file, if the key to wrap requires quorum approval
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "request")]
     payload_approval: Option<PathBuf>,
     /// A signed token file, if the wrapping key requires quorum approval
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "request")]
     wrapping_approval: Option<PathBuf>,
+    #[command(flatten)]
+    approval: Approval,
 }
 
 /// Wrapping takes no IV argument, because the HSM generates the IV.
@@ -115,10 +118,14 @@ impl WrapKeys {
         let connection = session.crypto_user()?;
         let payload = filter::find_one(&connection.hsm, &self.payload_filter)?.handle;
         let wrapping = filter::find_one(&connection.hsm, &self.wrapping_filter)?;
-        for approval in [&self.payload_approval, &self.wrapping_approval] {
-            approvals::submit(connection, approval.as_deref())?;
+        let tokens = self.payload_approval.iter().chain(&self.wrapping_approval);
+        let approval = self.approval.with_files(tokens);
+        // An approval works once, so the result must not be lost.
+        if let Some(path) = self.path.as_ref().filter(|_| approval.is_given()) {
+            files::check_writable(path)?;
         }
-        let wrapped = connection.call_as_owner(
+        let wrapped = approval.call_as_owner(
+            connection,
             payload,
             &api::WrapKey {
                 mechanism: mechanism.number,

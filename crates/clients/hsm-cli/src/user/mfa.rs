@@ -1,17 +1,38 @@
-//! `user change-mfa` and `user change-quorum`. A user has one RSA key for both MFA and quorum
+//! `user register-key`, `user change-mfa` and `user change-quorum`. A user has one RSA key for both MFA and quorum
 //! approval. The HSM stores only its public half.
 
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
+use strongroom_approval::sign_digest;
+use strongroom_commands::approver_key::NewKeyFile;
+use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application as api;
+use strongroom_key_protocol::error::ErrorCode;
 
-use crate::arguments::{Approval, UserArguments};
+use crate::approvals::Approval;
+use crate::arguments::UserArguments;
 use crate::connection::Connection;
 use crate::credentials::{self, Password, Role};
 use crate::public_keys;
-use crate::response::{CommandError, CommandResult};
+use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
 use crate::tokens;
+
+#[derive(clap::Args)]
+pub(crate) struct RegisterKey {
+    #[command(flatten)]
+    key: NewKeyFile,
+    #[command(flatten)]
+    approval: Approval,
+}
+
+#[derive(Serialize)]
+struct Registered<'r> {
+    username: &'r str,
+    role: &'static str,
+    fingerprint: String,
+}
 
 #[derive(clap::Subcommand)]
 pub(crate) enum ChangeMfa {
@@ -61,7 +82,33 @@ pub(crate) enum Register {
         /// The signed token file from quorum token-sign generate --service registration
         #[arg(long, value_name = "FILE")]
         signed_token: PathBuf,
+        #[command(flatten)]
+        approval: Approval,
     },
+}
+
+impl RegisterKey {
+    pub(super) fn run(&self, session: &mut Session) -> CommandResult {
+        let connection = session.logged_in()?;
+        let key = self.key.load_or_create();
+        let key = key.map_err(|error| CommandError::new(error.to_string()))?;
+        let token = connection.call(&api::NewToken {
+            service: api::Service::Registration,
+            key: 0,
+        })?;
+        // Every request for approval is longer, so no HSM can have one signed unseen.
+        if token.data.len() != api::TOKEN_LENGTH {
+            return Err(ErrorCode::GeneralError.into());
+        }
+        let signature = sign_digest(&key.private, &sha256(&[&token.data]));
+        let signature = signature.map_err(|_| ErrorCode::PublicKeyInvalid)?;
+        let user = set_own_key(connection, key.public.spki(), &signature, &self.approval)?;
+        Response::success(&Registered {
+            username: &user.username,
+            role: user.role.name(),
+            fingerprint: key.public.fingerprint().to_string(),
+        })
+    }
 }
 
 impl ChangeMfa {
@@ -86,17 +133,13 @@ impl ChangeMfa {
                 let public =
                     public.ok_or_else(|| CommandError::new("No public key file was entered"))?;
                 let public = public_key(&public)?;
-                approval.submit(connection)?;
-                set_key(connection, target, &public, true, &signature)?;
+                set_key(connection, target, (&public, &signature), true, approval)?;
             }
-            None => {
-                approval.submit(connection)?;
-                deregister(connection, target)?;
-            }
+            None => deregister(connection, target, approval)?,
         }
         if let Some(password) = change_password {
             let password = credentials::new_password(Some(password))?;
-            super::change_password(connection, target, &password)?;
+            super::change_password(connection, target, &password, &Approval::default())?;
         }
         target.response()
     }
@@ -128,8 +171,9 @@ pub(super) fn check_single_approval_suffices(
 pub(super) fn deregister(
     connection: &Connection,
     target: &UserArguments,
+    approval: &Approval,
 ) -> Result<(), CommandError> {
-    set_key(connection, target, &[], false, &[])
+    set_key(connection, target, (&[], &[]), false, approval)
 }
 
 impl ChangeQuorum {
@@ -137,46 +181,58 @@ impl ChangeQuorum {
         let Self::TokenSign(Register::Register {
             public_key: path,
             signed_token,
+            approval,
         }) = self;
         let connection = session.logged_in()?;
-        let current = connection.user.as_ref();
-        let current = current.ok_or(strongroom_key_protocol::error::ErrorCode::UserNotLoggedIn)?;
-        let target = UserArguments {
-            username: current.name.clone(),
-            role: current.role,
-        };
-        let users = connection.list_users()?;
-        let is_self = |user: &&api::User| {
-            user.name == target.username && Role::from(user.role) == target.role
-        };
-        // The key serves both purposes, so a user with MFA keeps it.
-        let is_for_login = users.iter().find(is_self).is_some_and(|user| user.has_mfa);
         let signature = tokens::read_proof(signed_token)?;
-        set_key(
-            connection,
-            &target,
-            &public_key(path)?,
-            is_for_login,
-            &signature,
-        )?;
-        target.response()
+        set_own_key(connection, &public_key(path)?, &signature, approval)?.response()
     }
+}
+
+/// Registers the key of the logged-in user, and returns that user.
+fn set_own_key(
+    connection: &Connection,
+    public: &[u8],
+    signature: &[u8],
+    approval: &Approval,
+) -> Result<UserArguments, CommandError> {
+    let current = connection.user.as_ref().ok_or(ErrorCode::UserNotLoggedIn)?;
+    let target = UserArguments {
+        username: current.name.clone(),
+        role: current.role,
+    };
+    let users = connection.list_users()?;
+    let is_self =
+        |user: &&api::User| user.name == target.username && Role::from(user.role) == target.role;
+    // The key serves both purposes, so a user with MFA keeps it.
+    let is_for_login = users.iter().find(is_self).is_some_and(|user| user.has_mfa);
+    set_key(
+        connection,
+        &target,
+        (public, signature),
+        is_for_login,
+        approval,
+    )?;
+    Ok(target)
 }
 
 fn set_key(
     connection: &Connection,
     target: &UserArguments,
-    public: &[u8],
+    (public, signature): (&[u8], &[u8]),
     is_for_login: bool,
-    signature: &[u8],
+    approval: &Approval,
 ) -> Result<(), CommandError> {
-    connection.call(&api::SetMfaKey {
-        role: target.role.into(),
-        name: target.username.as_bytes(),
-        public,
-        is_for_login,
-        signature,
-    })
+    approval.call(
+        connection,
+        &api::SetMfaKey {
+            role: target.role.into(),
+            name: target.username.as_bytes(),
+            public,
+            is_for_login,
+            signature,
+        },
+    )
 }
 
 /// Reads the public key in a PEM file as a DER SubjectPublicKeyInfo.
