@@ -34,6 +34,8 @@ pub(crate) struct Disk {
     /// Whether this is a restored copy, which has another cluster id.
     pub(crate) is_clone: bool,
     pub(crate) is_for_development: bool,
+    /// Whether the approvers of a quorum have different signing keys.
+    pub(crate) has_own_keys: bool,
 }
 
 /// A fault that affects one commit.
@@ -50,6 +52,8 @@ pub(crate) struct Cluster {
     pub(crate) disk: Disk,
     /// Injected into the next commit.
     pub(crate) fault: Option<Fault>,
+    /// The opcode, user and details of each audit event since the start.
+    pub(crate) events: Vec<(String, String, api::EventDetails)>,
     /// The running HSMs.
     hsms: BTreeMap<usize, Arc<Hsm>>,
     /// Transactions that the service has taken and not settled.
@@ -63,6 +67,7 @@ impl Cluster {
             clock: Arc::default(),
             disk,
             fault: None,
+            events: Vec::new(),
             hsms: BTreeMap::new(),
             offered: BTreeMap::new(),
         };
@@ -207,6 +212,10 @@ impl Cluster {
         }
         for id in &changes.deleted.0 {
             self.disk.records.remove(id).unwrap();
+        }
+        for (event, details) in changes.events.0.iter().zip(&changes.details.0.0) {
+            let (operation, user) = (event.operation.clone(), event.user.clone());
+            self.events.push((operation, user, details.clone()));
         }
         self.disk.head.clone_from(&changes.head);
         self.disk.sequence = changes.sequence;

@@ -12,8 +12,8 @@ use strongroom_key_protocol::wire::List;
 use crate::client::{Client, frame};
 use crate::cluster::{Cluster, Disk, HSMS};
 use crate::fixture::{
-    WRONG, begin, create_user, delete_user, login, quorum_key, reset_password, set_mfa_key,
-    set_quorum, token_key, zeroize_on_lockout,
+    WRONG, begin, create_user, delete_user, generate_key, login, managed_key, quorum_key,
+    reset_password, set_mfa_key, set_quorum, token_key, zeroize_on_lockout,
 };
 use crate::harness::{PASSWORD, Template};
 
@@ -22,7 +22,7 @@ const ADMINS: &[&str] = &["admin", "admin2"];
 const REQUIRED: Result<Vec<u8>, ErrorCode> = Err(ErrorCode::QuorumRequired);
 
 /// A development cluster, which serves every command, with keys of alice that two of alice, bob and
-/// carol must approve.
+/// carol must approve. They are also shared with `app`, who has no signing key.
 struct World {
     disk: Disk,
     /// An AES key whose attributes allow everything.
@@ -32,14 +32,18 @@ struct World {
     plain_key: u64,
     key_replica: Vec<u8>,
     bob_replica: Vec<u8>,
+    /// A signing key that only carol has.
+    other_public_key: Vec<u8>,
 }
 
 /// What a request could do to a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Class {
-    /// It could destroy, export, use or weaken the key, or replace a vote in a quorum.
+    /// It could destroy, export or weaken the key, or replace a vote in a quorum.
     Guarded,
-    /// The same, and no approval allows it.
+    /// It uses the key, which needs approval only if the key has a quorum for use.
+    Use,
+    /// It is like `Guarded`, and no approval allows it.
     Prohibited,
     /// It cannot, so it may succeed.
     Harmless,
@@ -61,9 +65,13 @@ fn case<'a, C: Command<'a>>(class: Class, command: &C) -> Case {
 
 impl World {
     fn new() -> Self {
-        let mut cluster = Cluster::with_users(1);
+        Self::with(quorum_key)
+    }
+
+    fn with(key_template: fn(&[u8]) -> Template) -> Self {
+        let mut cluster = Cluster::with_own_keys(1);
         let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
-        let mut template = quorum_key(b"bob,carol")
+        let mut template = key_template(b"bob,carol,app")
             .number(cka::CLASS, class::SECRET_KEY)
             .number(cka::KEY_TYPE, key_type::AES)
             .bytes(cka::VALUE, &VALUE)
@@ -85,7 +93,7 @@ impl World {
         let created = cluster.call(&alice, &api::CreateObject { template });
         let key = created.unwrap().handle;
         let public = token_key().number(cka::PARAMETER_SET, 2).encode();
-        let private = quorum_key(b"bob,carol").flag(cka::DECAPSULATE, true);
+        let private = key_template(b"bob,carol,app").flag(cka::DECAPSULATE, true);
         let pair = cluster.call(
             &alice,
             &api::GenerateKeyPair {
@@ -104,6 +112,7 @@ impl World {
         let (role, name) = (Role::CryptoUser, b"bob".as_slice());
         let bob_replica = cluster.call(&admin, &api::ExportUserReplica { role, name });
         Self {
+            other_public_key: cluster.signing_key("carol").public_spki(),
             disk: Disk {
                 is_for_development: true,
                 ..cluster.disk
@@ -125,7 +134,7 @@ impl World {
     /// Every command, with the arguments that come closest to the keys and their approvers.
     #[rustfmt::skip]
     fn cases(&self) -> Vec<Case> {
-        use Class::{Guarded, Harmless, Prohibited};
+        use Class::{Guarded, Harmless, Prohibited, Use};
 
         let (key, object, plain) = (self.key, self.key, self.plain_key);
         let (role, name, password) = (Role::CryptoUser, b"bob".as_slice(), PASSWORD);
@@ -135,6 +144,7 @@ impl World {
         let length = Template::new().number(cka::VALUE_LEN, 32).encode();
         let length = Attributes::from_encoded(&length);
         let (wrap, mac) = (ckm::AES_KEY_WRAP_KWP, ckm::AES_CMAC);
+        let public = self.other_public_key.as_slice();
         let mut cases = vec![
             case(Guarded, &api::DestroyObject { object }),
             case(Guarded, &api::CopyObject { object, template }),
@@ -146,14 +156,15 @@ impl World {
             case(Guarded, &api::RevealKey { key }),
             case(Guarded, &api::ExportKeyReplica { key }),
             case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: plain, key }),
-            case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: key, key: plain }),
-            case(Guarded, &api::UnwrapKey { mechanism: wrap, parameter: parameter(), unwrapping: key, wrapped: data, template }),
-            case(Guarded, &api::DeriveKey { mechanism: ckm::AES_ECB_ENCRYPT_DATA, parameter: parameter(), base: key, template }),
-            case(Guarded, &api::DecapsulateKey { mechanism: ckm::ML_KEM, private: self.kem_key, ciphertext: data, template }),
-            case(Guarded, &api::Encrypt { mechanism: ckm::AES_ECB, parameter: parameter(), key, data }),
-            case(Guarded, &api::Decrypt { mechanism: ckm::AES_ECB, parameter: parameter(), key, data }),
-            case(Guarded, &api::Sign { mechanism: mac, parameter: parameter(), key, data }),
-            case(Guarded, &begin(key)),
+            case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: key, key }),
+            case(Use, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: key, key: plain }),
+            case(Use, &api::UnwrapKey { mechanism: wrap, parameter: parameter(), unwrapping: key, wrapped: data, template }),
+            case(Use, &api::DeriveKey { mechanism: ckm::AES_ECB_ENCRYPT_DATA, parameter: parameter(), base: key, template }),
+            case(Use, &api::DecapsulateKey { mechanism: ckm::ML_KEM, private: self.kem_key, ciphertext: data, template }),
+            case(Use, &api::Encrypt { mechanism: ckm::AES_ECB, parameter: parameter(), key, data }),
+            case(Use, &api::Decrypt { mechanism: ckm::AES_ECB, parameter: parameter(), key, data }),
+            case(Use, &api::Sign { mechanism: mac, parameter: parameter(), key, data }),
+            case(Use, &begin(key)),
             case(Guarded, &api::ClearToken {}),
             case(Guarded, &api::Zeroize {}),
             case(Guarded, &api::SetTokenSeconds { generated: 3600, approved: 0 }),
@@ -180,6 +191,8 @@ impl World {
             case(Harmless, &api::NewChallenge {}),
             case(Harmless, &api::NewToken { service: Service::KeyManagement, key }),
             case(Harmless, &api::ApproveToken { data, approvals: List(Vec::new()) }),
+            case(Harmless, &api::NewRequest { command: api::DestroyObject::NUMBER, body: &key.to_be_bytes() }),
+            case(Harmless, &api::SubmitRequest { command: api::DestroyObject::NUMBER, body: &key.to_be_bytes(), text: String::new(), signatures: List(Vec::new()) }),
             case(Harmless, &api::DeleteTokens { all: true }),
             case(Harmless, &api::CreateObject { template }),
             case(Harmless, &api::GenerateKey { mechanism: ckm::AES_KEY_GEN, parameter: parameter(), template: length }),
@@ -187,7 +200,7 @@ impl World {
             case(Harmless, &api::EncapsulateKey { mechanism: ckm::ML_KEM, public: self.kem_key, template }),
             case(Harmless, &api::ImportKeyReplica { sealed: &self.key_replica }),
             case(Harmless, &api::Verify { mechanism: mac, parameter: parameter(), key, data, signature: &[0; 16] }),
-            // InitOperation is guarded, so these find no operation.
+            // These continue only an operation that InitOperation has authorized.
             case(Harmless, &api::UpdateOperation { operation: 1, data }),
             case(Harmless, &api::FinishOperation { operation: 1, signature: &[] }),
             case(Harmless, &api::CancelOperation { operation: 1 }),
@@ -213,28 +226,47 @@ impl World {
                 case(Guarded, &api::UnlockUser { role, name }),
                 case(Guarded, &api::DeleteUser { role, name }),
                 case(Guarded, &api::SetMfaKey { role, name, public: &[], is_for_login: false, signature: &[] }),
-                case(Guarded, &api::SetMfaKey { role, name, public: data, is_for_login: false, signature: data }),
+                case(Guarded, &api::SetMfaKey { role, name, public, is_for_login: false, signature: data }),
             ]);
         }
+        // The callers' own signing keys.
+        for (role, name) in [(role, "alice"), (role, "app"), (Role::Admin, "admin")] {
+            let name = name.as_bytes();
+            cases.push(case(Guarded, &api::SetMfaKey { role, name, public, is_for_login: false, signature: data }));
+        }
+        cases.push(case(Guarded, &api::SetMfaKey { role, name: b"alice", public: &[], is_for_login: false, signature: &[] }));
         cases
     }
 }
 
 #[test]
 fn no_command_lets_one_person_destroy_export_or_open_a_key() {
-    let world = World::new();
+    try_every_command(&World::new(), Class::Guarded);
+}
+
+#[test]
+fn a_quorum_for_management_alone_allows_only_the_uses() {
+    try_every_command(&World::with(managed_key), Class::Harmless);
+}
+
+/// Sends every command as the keys' owner, as an application and as an admin.
+fn try_every_command(world: &World, class_of_uses: Class) {
     let cases = world.cases();
     let classified: BTreeSet<u8> = cases.iter().map(|case| case.command).collect();
     for (number, name) in api::TABLE {
         assert!(classified.contains(number), "classify {name} in `cases`");
     }
-    let mut people = ["alice", "admin"].map(|name| {
+    let mut people = ["alice", "app", "admin"].map(|name| {
         let (cluster, client) = world.log_in(name);
         (name, cluster, client)
     });
     for case in cases {
         let mut commands = api::TABLE.iter();
         let (_, command) = commands.find(|row| row.0 == case.command).unwrap();
+        let class = match case.class {
+            Class::Use => class_of_uses,
+            class => class,
+        };
         let mut replies = Vec::new();
         for (name, cluster, client) in &mut people {
             let before = cluster.disk.records.clone();
@@ -250,20 +282,161 @@ fn no_command_lets_one_person_destroy_export_or_open_a_key() {
             let body = reply.as_deref().unwrap_or_default();
             let has_value = body.windows(VALUE.len()).any(|bytes| bytes == VALUE);
             assert!(!has_value, "{command} as {name}");
-            if case.class == Class::Harmless && reply.is_ok() && !api::is_retryable(case.command)
+            if class == Class::Harmless && reply.is_ok() && !api::is_retryable(case.command)
                 || case.command == api::GuardLogin::NUMBER
             {
                 (*cluster, *client) = world.log_in(name);
             }
             replies.push(reply);
         }
-        let refusal = match case.class {
-            Class::Guarded => REQUIRED,
+        let refusal = match class {
+            Class::Guarded | Class::Use => REQUIRED,
             Class::Prohibited => Err(ErrorCode::ActionProhibited),
-            Class::Harmless => continue,
+            Class::Harmless => {
+                let is_free = case.class != Class::Use || !replies.contains(&REQUIRED);
+                assert!(is_free, "{command}: {replies:?}");
+                continue;
+            }
         };
         assert!(replies.iter().all(Result::is_err), "{command}");
         assert!(replies.contains(&refusal), "{command}: {replies:?}");
+    }
+}
+
+#[test]
+fn a_request_approves_each_guarded_command_once_and_is_recorded() {
+    let world = World::new();
+    // The first affects every key, and the data of the second is unknown when it begins.
+    let without_request = [api::ClearToken::NUMBER, api::InitOperation::NUMBER];
+    for case in world.cases() {
+        if !matches!(case.class, Class::Guarded | Class::Use)
+            || without_request.contains(&case.command)
+        {
+            continue;
+        }
+        let (number, command) = (case.command, &case.request);
+        let (mut cluster, mut client) = world.log_in("alice");
+        if cluster.request(&client, command) != REQUIRED {
+            client = cluster.log_in("admin");
+        }
+        let request = cluster.new_request(&client, command).unwrap();
+        let approvers = match request.text().contains("Approvals needed: 2 admins") {
+            true => ADMINS,
+            false => &["alice", "bob"],
+        };
+        let alone = cluster.submit(&client, command, &request, &approvers[..1]);
+        assert_eq!(alone, Err(api::Objection::TooFew), "{number}");
+        assert_eq!(cluster.request(&client, command), REQUIRED, "{number}");
+        cluster
+            .submit(&client, command, &request, approvers)
+            .unwrap();
+        let reply = cluster.request(&client, command);
+        assert_ne!(reply, REQUIRED, "{number}");
+        if reply.is_ok() {
+            let (_, _, details) = cluster.events.last().unwrap();
+            assert_eq!(details.approvers, approvers.join(","), "{number}");
+            let disk = Disk {
+                zeroized: Vec::new(),
+                ..cluster.disk.clone()
+            };
+            let mut restarted = Cluster::start(3, disk);
+            let client = restarted.log_in("alice");
+            let again = restarted.submit(&client, command, &request, approvers);
+            assert_eq!(again, Err(api::Objection::Used), "{number}");
+        }
+    }
+}
+
+#[test]
+fn an_application_uses_a_key_and_gets_no_vote_with_its_password() {
+    let world = World::with(managed_key);
+    let (mut cluster, app) = world.log_in("app");
+    let (key, mechanism) = (world.key, ckm::AES_KEY_WRAP_KWP);
+    let extractable = Template::new().flag(cka::EXTRACTABLE, true);
+    let data_key = cluster.generate_key(&app, extractable);
+    let wrap = |key_to_wrap| api::WrapKey {
+        mechanism,
+        parameter: Parameter::None,
+        wrapping: key,
+        key: key_to_wrap,
+    };
+    let wrapped = cluster.call(&app, &wrap(data_key)).unwrap();
+    let aes = Template::new()
+        .number(cka::CLASS, class::SECRET_KEY)
+        .number(cka::KEY_TYPE, key_type::AES)
+        .encode();
+    let unwrap = api::UnwrapKey {
+        mechanism,
+        parameter: Parameter::None,
+        unwrapping: key,
+        wrapped: wrapped.data.expose(),
+        template: Attributes::from_encoded(&aes),
+    };
+    cluster.call(&app, &unwrap).unwrap();
+    let register = cluster.register_key(&app, "app");
+    assert_eq!(cluster.request(&app, &register), REQUIRED);
+
+    // Even with approval, the key is not wrapped for its own users to open.
+    let alice = cluster.log_in("alice");
+    let approve = |cluster: &mut Cluster| {
+        cluster.approve(&alice, Service::KeyManagement, key, &["alice", "bob"]);
+    };
+    approve(&mut cluster);
+    let under_itself = cluster.request(&alice, &frame(&wrap(key)));
+    assert_eq!(under_itself, Err(ErrorCode::KeyNotWrappable));
+
+    // The application does not replace an approver.
+    for (name, reply) in [
+        ("carol", Ok(Vec::new())),
+        ("bob", Err(ErrorCode::TooFewApprovers)),
+    ] {
+        approve(&mut cluster);
+        let name = name.as_bytes();
+        assert_eq!(
+            cluster.request(&alice, &frame(&api::UnshareKey { key, name })),
+            reply
+        );
+    }
+    let admin = cluster.log_in("admin");
+    cluster.approve(&admin, Service::User, 0, ADMINS);
+    for (reply, expected) in [
+        (
+            cluster.request(&admin, &delete_user("bob")),
+            ErrorCode::TooFewApprovers,
+        ),
+        (
+            cluster.request(&alice, &generate_key(managed_key(b"app"))),
+            ErrorCode::TooFewApprovers,
+        ),
+    ] {
+        assert_eq!(reply, Err(expected));
+    }
+}
+
+#[test]
+fn the_owner_of_a_managed_key_gets_no_key_stream_that_opens_wrapped_keys() {
+    let mut cluster = Cluster::with_users(1);
+    let alice = cluster.log_in("alice");
+    for (template, expected) in [
+        (token_key(), Ok(())),
+        (managed_key(b"bob"), Err(ErrorCode::MechanismParamInvalid)),
+    ] {
+        let template = template
+            .flag(cka::WRAP, true)
+            .flag(cka::ENCRYPT, true)
+            .flag(cka::DECRYPT, false)
+            .flag(cka::UNWRAP, false);
+        let encrypt = api::Encrypt {
+            mechanism: ckm::AES_GCM,
+            parameter: Parameter::Gcm {
+                iv: &[0; 12],
+                associated: &[],
+                tag_bits: 128,
+            },
+            key: cluster.generate_key(&alice, template),
+            data: &[0; 32],
+        };
+        assert_eq!(cluster.call(&alice, &encrypt).map(drop), expected);
     }
 }
 
@@ -324,9 +497,9 @@ fn a_higher_user_quorum_also_binds_the_destruction_of_a_key() {
     let all = &["admin", "admin2", "admin3"];
     cluster.approve(&admin, Service::User, 0, ADMINS);
     cluster.request(&admin, &create_user("admin3")).unwrap();
-    let third = cluster.log_in("admin3");
-    let register = cluster.register_key(&third, "admin3");
-    cluster.request(&third, &register).unwrap();
+    cluster.approve(&admin, Service::User, 0, ADMINS);
+    let register = cluster.register_key(&admin, "admin3");
+    cluster.request(&admin, &register).unwrap();
     for service in [Service::Quorum, Service::User] {
         cluster.approve(&admin, Service::Quorum, 0, all);
         cluster.request(&admin, &set_quorum(service, 3)).unwrap();

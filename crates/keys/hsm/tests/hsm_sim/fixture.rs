@@ -19,8 +19,9 @@ use crate::harness::{PASSWORD, Template, create_seal};
 pub(crate) const USERS: [&str; 5] = ["admin", "admin2", "alice", "bob", "carol"];
 pub(crate) const WRONG: &[u8] = b"wrong password";
 
-/// The signing key of every user.
-static SIGNING_KEY: LazyLock<PrivateKey> = LazyLock::new(|| PrivateKey::generate(2048).unwrap());
+/// The signing keys. Generating them is slow, so every user has the first unless a test needs more.
+static SIGNING_KEYS: [LazyLock<PrivateKey>; 3] =
+    [const { LazyLock::new(|| PrivateKey::generate(2048).unwrap()) }; 3];
 
 /// Prepared once, because hashing passwords is the main cost of a round.
 static DISK: LazyLock<Disk> = LazyLock::new(|| {
@@ -51,6 +52,28 @@ impl Cluster {
 
     pub(crate) fn with_users(seed: u64) -> Self {
         Self::start(seed, DISK.clone())
+    }
+
+    /// A cluster whose crypto users have different signing keys, as do its admins. It also has the
+    /// crypto user `app`, who has none.
+    pub(crate) fn with_own_keys(seed: u64) -> Self {
+        let mut cluster = Self::with_users(seed);
+        let admin = cluster.log_in("admin");
+        cluster.disk.has_own_keys = true;
+        for name in ["admin2", "bob", "carol"] {
+            let register = cluster.register_key(&admin, name);
+            cluster.request(&admin, &register).unwrap();
+        }
+        cluster.request(&admin, &create_user("app")).unwrap();
+        cluster
+    }
+
+    pub(crate) fn signing_key(&self, name: &str) -> &'static PrivateKey {
+        match (self.disk.has_own_keys, name) {
+            (true, "bob" | "admin2") => &SIGNING_KEYS[1],
+            (true, "carol") => &SIGNING_KEYS[2],
+            _ => &SIGNING_KEYS[0],
+        }
     }
 
     /// Connects a new application to a random HSM.
@@ -95,7 +118,8 @@ impl Cluster {
     /// Returns the request that registers the signing key for `name`.
     pub(crate) fn register_key(&mut self, client: &Client, name: &str) -> Vec<u8> {
         let digest = self.call(client, &api::NewChallenge {}).unwrap().digest;
-        set_mfa_key(name, &SIGNING_KEY.public_spki(), &sign(&digest))
+        let key = self.signing_key(name);
+        set_mfa_key(name, &key.public_spki(), &sign(key, &digest))
     }
 
     /// Requires MFA for the later logins of `name`.
@@ -104,9 +128,9 @@ impl Cluster {
         let request = frame(&api::SetMfaKey {
             role: role(name),
             name: name.as_bytes(),
-            public: &SIGNING_KEY.public_spki(),
+            public: &self.signing_key(name).public_spki(),
             is_for_login: true,
-            signature: &sign(&digest),
+            signature: &sign(self.signing_key(name), &digest),
         });
         self.request(client, &request).unwrap();
     }
@@ -126,12 +150,18 @@ impl Cluster {
             .call(client, &api::NewToken { service, key })
             .unwrap()
             .data;
-        let signature = &sign(&sha256(&[data]));
-        let approvals = by.iter().map(|name| api::Approval {
-            role: role(name),
-            name: name.as_bytes(),
-            signature,
-        });
+        let signatures = by
+            .iter()
+            .map(|name| sign(self.signing_key(name), &sha256(&[data])));
+        let signatures: Vec<_> = signatures.collect();
+        let approvals = by
+            .iter()
+            .zip(&signatures)
+            .map(|(name, signature)| api::Approval {
+                role: role(name),
+                name: name.as_bytes(),
+                signature,
+            });
         let approvals = List(approvals.collect());
         self.call(client, &api::ApproveToken { data, approvals })
     }
@@ -149,9 +179,8 @@ impl Cluster {
     }
 }
 
-fn sign(digest: &[u8; 32]) -> Vec<u8> {
-    SIGNING_KEY
-        .sign(Signature::Pkcs1(Some(Hash::Sha256)), digest)
+pub(crate) fn sign(key: &PrivateKey, digest: &[u8; 32]) -> Vec<u8> {
+    key.sign(Signature::Pkcs1(Some(Hash::Sha256)), digest)
         .unwrap()
 }
 
@@ -229,10 +258,14 @@ pub(crate) fn token_key() -> Template {
 
 /// A token key that two of its users must approve.
 pub(crate) fn quorum_key(sharers: &[u8]) -> Template {
+    managed_key(sharers).number(cka::USE_QUORUM, 2)
+}
+
+/// A token key that any of its users can use, and two must manage.
+pub(crate) fn managed_key(sharers: &[u8]) -> Template {
     token_key()
         .bytes(cka::SHARE_WITH, sharers)
         .number(cka::MANAGE_QUORUM, 2)
-        .number(cka::USE_QUORUM, 2)
 }
 
 pub(crate) fn generate_key(template: Template) -> Vec<u8> {

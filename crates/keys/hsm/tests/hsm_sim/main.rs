@@ -24,4 +24,5 @@ mod guards;
 mod histories;
 mod logins;
 mod races;
+mod requests;
 mod uses;

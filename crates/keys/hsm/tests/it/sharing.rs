@@ -108,7 +108,9 @@ fn an_unreachable_quorum_is_rejected() {
     };
     let invalid = fails_with(ErrorCode::AttributeValueInvalid);
     assert_eq!(generate(b"", 2, 2), invalid, "only one user");
-    assert_eq!(generate(b"bob", 2, 0), invalid, "both or none");
+    assert_eq!(generate(b"bob", 0, 2), invalid, "only for use");
+    let without_signing_keys = fails_with(ErrorCode::TooFewApprovers);
+    assert_eq!(generate(b"bob", 2, 0), without_signing_keys);
     assert_eq!(generate(b"bob", 3, 2), invalid, "only two users");
     assert_eq!(generate(b"bob,carol", 2, 2), invalid, "there is no carol");
     let key = generate(b"bob", 2, 2).unwrap();
