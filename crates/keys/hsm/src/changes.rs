@@ -138,12 +138,11 @@ impl AuditEvent {
         let texts = [
             &self.user,
             &self.subject,
-            label,
             approvers,
             approved,
             approval_kind,
         ];
-        self.operation.len() + texts.into_iter().map(String::len).sum::<usize>()
+        self.operation.len() + label.len() + texts.into_iter().map(String::len).sum::<usize>()
     }
 }
 

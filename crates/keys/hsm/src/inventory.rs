@@ -53,7 +53,7 @@ impl Records {
     }
 }
 
-fn label(key: &Object) -> Vec<u8> {
+pub(crate) fn label(key: &Object) -> Vec<u8> {
     let label = key.attributes().get(cka::LABEL).unwrap_or_default();
     label.get(..LABEL_BYTES_MAX).unwrap_or(label).to_vec()
 }

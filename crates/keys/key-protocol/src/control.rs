@@ -241,8 +241,8 @@ crate::message! {
     /// The further details of an [`Event`]. Those that do not apply are empty.
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
     EventDetails {
-        /// The label of the affected key.
-        label: String,
+        /// The label of the affected key, shortened as in the record of its uses.
+        label: Vec<u8>,
         /// The names of the users who approved the command, separated by commas.
         approvers: String,
         /// What they approved, in words.

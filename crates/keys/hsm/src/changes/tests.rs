@@ -65,7 +65,7 @@ fn a_transaction_fits_into_a_frame_with_its_audit_events() {
                 subject: String::new(),
                 object: handle,
                 details: api::EventDetails {
-                    label: "l".repeat(256),
+                    label: vec![0; 256],
                     ..Default::default()
                 },
             }),

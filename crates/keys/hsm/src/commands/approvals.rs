@@ -9,6 +9,7 @@ use strongroom_key_protocol::control::EventDetails;
 use super::RequestContext;
 use super::description::{Need, words};
 use crate::changes::{AuditEvent, Edit};
+use crate::inventory;
 use crate::objects::is_key;
 
 /// The approvals that a command has used.
@@ -107,7 +108,7 @@ impl RequestContext<'_> {
             (false, None) => "token",
         };
         let details = EventDetails {
-            label: key.map(|key| words::label(&key)).unwrap_or_default(),
+            label: key.map(|key| inventory::label(&key)).unwrap_or_default(),
             approvers: Vec::from_iter(approvals.approvers.iter().cloned()).join(","),
             approved: approvals.approved.clone(),
             approval_kind: approval_kind.to_owned(),

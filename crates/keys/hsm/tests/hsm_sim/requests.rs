@@ -121,7 +121,7 @@ fn the_request_and_the_audit_event_name_the_change_in_words() {
         "{details:?}"
     );
     let expected = EventDetails {
-        label: "records\nOperation: none".to_owned(),
+        label: b"records\nOperation: none".to_vec(),
         approvers: "alice,bob".to_owned(),
         approved: details.approved.clone(),
         approval_kind: "request".to_owned(),
@@ -133,23 +133,17 @@ fn the_request_and_the_audit_event_name_the_change_in_words() {
 fn the_use_of_a_token_is_recorded_as_binding_no_arguments() {
     let (mut cluster, alice, key) = start("records");
     let (operation, _, details) = cluster.events.last().unwrap();
-    assert_eq!(
-        [operation, &details.label, &details.approvers],
-        ["CN_GENERATE_KEY", "records", ""]
-    );
+    assert_eq!(details.label, b"records");
+    assert_eq!([operation, &details.approvers], ["CN_GENERATE_KEY", ""]);
     cluster.approve(&alice, Service::KeyUsage, key, USERS);
     cluster
         .request(&alice, &sign_data(key, b"diagnosis"))
         .unwrap();
     let (operation, _, details) = cluster.events.last().unwrap();
+    assert_eq!(details.label, b"records");
     assert_eq!(
-        [
-            operation,
-            &details.label,
-            &details.approvers,
-            &details.approval_kind
-        ],
-        ["CN_APPROVED_USE", "records", "alice,bob", "token"]
+        [operation, &details.approvers, &details.approval_kind],
+        ["CN_APPROVED_USE", "alice,bob", "token"]
     );
     for words in [
         "bound no arguments",

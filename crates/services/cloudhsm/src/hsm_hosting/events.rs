@@ -9,6 +9,7 @@ use strongroom_key_protocol::control::{Event, EventDetails};
 use crate::SERVICE;
 use crate::queries::ResourceName;
 use crate::records::{HsmBackupRecord, HsmClusterRecord};
+use crate::use_events::label_text;
 
 /// Returns the record of a command that an HSM executed or refused (AWS CloudHSM User Guide, "HSM
 /// audit log reference").
@@ -21,6 +22,7 @@ pub(super) fn of_hsm(
     let (sequence, object) = (event.sequence.to_string(), event.object.to_string());
     let response = event.outcome.to_string();
     let further = further.cloned().unwrap_or_default();
+    let label = label_text(&further.label);
     let details = [
         ("clusterId", cluster.id.as_str()),
         ("hsmId", hsm),
@@ -28,7 +30,7 @@ pub(super) fn of_hsm(
         ("user", &event.user),
         ("subject", &event.subject),
         ("object", &object),
-        ("label", &further.label),
+        ("label", &label),
         ("response", &response),
         ("approvers", &further.approvers),
         ("approved", &further.approved),
