@@ -167,13 +167,14 @@ impl WebIdentity {
             .claims
             .iter()
             .filter(|(claim, _)| folded(claim) == name);
-        let first = named.clone().next();
-        // A token can state that a claim's value is kept elsewhere (`names::is_withheld`). The
-        // value is then undetermined, unless the token also has exactly one claim of that name,
-        // ignoring case, and it is not null. Neither a null nor several spellings may stand in for
-        // the real value.
-        let is_plain = named.clone().count() == 1 && !matches!(first, Some((_, Json::Null)));
-        if !is_plain && names::is_withheld(&self.claims, name) {
+        // A token can state that a claim's value is kept elsewhere. The value is then undetermined,
+        // unless the token also has that very claim, and no other spelling of it. Neither a null
+        // nor another spelling may stand in for the real value.
+        let is_inline = |withheld: &str| {
+            named.clone().count() == 1
+                && claim(&self.claims, withheld).is_some_and(|value| *value != Json::Null)
+        };
+        if !names::withheld(&self.claims, name).all(is_inline) {
             return Some(Err(Undetermined));
         }
         let entries = named.map(|(claim, value)| match &**claim {

@@ -64,12 +64,13 @@ pub(super) fn check(claims: &Claims) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Returns whether the claim with this folded `name` has its value outside the token, as in Entra ID
-/// for too many groups.
-pub(super) fn is_withheld(claims: &Claims, name: &str) -> bool {
-    member_names(claim(claims, "_claim_names")).any(|listed| folded(listed) == name)
-        || (name == "groups"
-            && claim(claims, "hasgroups").is_some_and(|has| *has != Json::Bool(false)))
+/// Returns each spelling of the folded `name` whose value is outside the token, as in Entra ID for
+/// too many groups.
+pub(super) fn withheld<'c>(claims: &'c Claims, name: &str) -> impl Iterator<Item = &'c str> {
+    let has_groups = claim(claims, "hasgroups").is_some_and(|has| *has != Json::Bool(false));
+    member_names(claim(claims, "_claim_names"))
+        .chain(has_groups.then_some("groups"))
+        .filter(move |listed| folded(listed) == name)
 }
 
 fn resembles_binding_claim(name: &str) -> bool {
