@@ -158,16 +158,21 @@ impl Description {
         }
     }
 
-    /// Appends the sentence of `other`, which describes another harm of the same change. The undo
-    /// command, advice and names of `other` replace those of `self`.
+    /// Appends the sentence and names of `other`, which describes another harm of the same change.
+    /// One command reverses the change, so the undo command and advice of `other` replace those of
+    /// `self` where it has them.
     #[must_use]
-    pub fn and(self, other: Option<Self>) -> Self {
-        match other {
-            Some(other) => Self {
-                sentence: format!("{} {}", self.sentence, other.sentence),
-                ..other
-            },
-            None => self,
+    pub fn and(mut self, other: Option<Self>) -> Self {
+        let Some(mut other) = other else {
+            return self;
+        };
+        other.names.retain(|name| !self.names.contains(name));
+        self.names.append(&mut other.names);
+        Self {
+            sentence: format!("{} {}", self.sentence, other.sentence),
+            undo: other.undo.or(self.undo),
+            next_step: other.next_step.or(self.next_step),
+            names: self.names,
         }
     }
 
