@@ -86,8 +86,9 @@ impl Failure {
     }
 
     /// Returns whether a [`Restriction`] refused the change, as when key material cannot be copied
-    /// to the backup journal. Nothing was changed, and a health condition reports the cause.
-    pub fn is_journal_refusal(&self) -> bool {
+    /// to the backup journal. Nothing was changed. A restriction is a state of the whole server,
+    /// which `status` and the metrics report, so a single refusal needs no log line.
+    pub fn is_restricted(&self) -> bool {
         matches!(self, Self::Internal(Cause::Restricted(_)))
     }
 
@@ -305,7 +306,7 @@ pub fn log_failure(failure: &Failure, request_id: &str, operation: &str) {
     // it has no audit record and the log is its only trace.
     if cause.is_overload() && !operation.is_empty() {
         tracing::debug!(request_id, operation, %cause, "request throttled");
-    } else if failure.is_journal_refusal() {
+    } else if failure.is_restricted() {
         tracing::debug!(request_id, operation, %cause, "request refused");
     } else {
         tracing::error!(request_id, operation, %cause, "request failed");

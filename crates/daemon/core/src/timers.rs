@@ -239,8 +239,8 @@ fn log_failure(what: &str, result: Result<(), Failure>) {
         // `Closed` means that a reset has closed the store. The `Core` that replaces this one takes
         // over the work.
         Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
-        // A health condition reports the cause once.
-        Err(failure) if failure.is_not_leader() || failure.is_journal_refusal() => {}
+        // The server's status reports the cause.
+        Err(failure) if failure.is_not_leader() || failure.is_restricted() => {}
         Err(failure) => tracing::warn!(
             %failure,
             "maintenance of {what} failed; retrying"
@@ -314,7 +314,7 @@ async fn run_key_timers(core: &Core, deadline: Deadline) {
             Ok(()) | Err(Failure::Conflict) => {}
             Err(other) => result = Err(other),
         }
-        if deadline.has_passed() || result.as_ref().is_err_and(Failure::is_journal_refusal) {
+        if deadline.has_passed() || result.as_ref().is_err_and(Failure::is_restricted) {
             break;
         }
     }

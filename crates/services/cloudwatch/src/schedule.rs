@@ -291,7 +291,7 @@ impl Progress {
 /// Returns whether the service was closed or this node no longer leads.
 pub(super) fn is_interruption(failure: &Failure) -> bool {
     failure.is_not_leader()
-        || failure.is_journal_refusal()
+        || failure.is_restricted()
         || matches!(failure, Failure::Internal(Cause::Store(StoreError::Closed)))
 }
 

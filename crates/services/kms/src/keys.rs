@@ -164,7 +164,7 @@ fn had_no_effect(failure: &Failure) -> bool {
             Failure::Internal(Cause::SpaceShare | Cause::Backlog)
         )
         || failure.is_not_leader()
-        || failure.is_journal_refusal()
+        || failure.is_restricted()
 }
 
 /// Returns the record of the requested key, without key material.

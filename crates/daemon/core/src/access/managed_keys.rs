@@ -86,7 +86,7 @@ pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failu
 /// Returns the reply that names the cause of `failure` to the asking node, if there is one.
 fn refusal_reply(failure: &Failure) -> Option<u64> {
     match failure {
-        Failure::Internal(Cause::Restricted(_)) => Some(JOURNAL_REFUSED),
+        Failure::Internal(Cause::Restricted(Restriction::JournalRequired)) => Some(JOURNAL_REFUSED),
         Failure::Internal(Cause::SpaceShare) => Some(SHARE_REFUSED),
         _ => None,
     }
@@ -135,7 +135,11 @@ async fn create_anywhere(core: &Core, name: &str, alias: &AliasName) -> Result<(
     match core.records.alias(alias)? {
         Some(_) => Ok(()),
         None if is_refused => Err(Cause::SpaceShare.into()),
-        None => Err(StoreError::Busy.into()),
+        None => {
+            // A restriction of the leader usually applies to this node too.
+            core.records.check(Activity::AddMaterial)?;
+            Err(StoreError::Busy.into())
+        }
     }
 }
 

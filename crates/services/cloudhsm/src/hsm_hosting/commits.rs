@@ -146,9 +146,9 @@ pub(super) fn is_known_uncommitted(failure: &Failure) -> bool {
     }
 }
 
-/// Logs a change that was not stored, unless a condition of the backup journal reports the cause.
+/// Logs a change that was not stored, unless the server's status reports the cause.
 pub(super) fn log_unstored(failure: &Failure, hsm: &str) {
-    if !failure.is_journal_refusal() {
+    if !failure.is_restricted() {
         tracing::warn!(%failure, hsm, "cannot store an HSM's change");
     }
 }

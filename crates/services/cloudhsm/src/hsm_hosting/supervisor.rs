@@ -345,7 +345,7 @@ impl Supervisor {
         let task = strongroom_workers::spawn(async move {
             match mark_started(&core, &name, &id, &identity).await {
                 Ok(()) => Ok(None),
-                Err(failure) if failure.is_journal_refusal() => Ok(Some(identity)),
+                Err(failure) if failure.is_restricted() => Ok(Some(identity)),
                 Err(failure) => Err(HsmError::from(failure)),
             }
         });

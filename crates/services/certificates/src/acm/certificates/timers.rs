@@ -82,7 +82,7 @@ impl Routine for Renewals {
             core.record_job(JOB, result.as_ref().err());
             match result {
                 Ok(()) | Err(Failure::Internal(Cause::Store(StoreError::Closed))) => {}
-                Err(failure) if failure.is_journal_refusal() => {}
+                Err(failure) if failure.is_restricted() => {}
                 // The condition `job_failing` is logged instead.
                 Err(_) if core.health.has_findings(JOB) => {}
                 Err(failure) => tracing::warn!(%failure, "the renewal of certificates is delayed"),
@@ -205,7 +205,7 @@ async fn renew(core: &Core, name: &ResourceName) -> Result<Option<ManagedRecord>
         Err(Obstacle(_, failure @ (Failure::Conflict | Failure::Internal(Cause::Store(_))))) => {
             Err(failure)
         }
-        Err(Obstacle(_, failure)) if failure.is_journal_refusal() => Err(failure),
+        Err(Obstacle(_, failure)) if failure.is_restricted() => Err(failure),
         Err(obstacle) => record_failure(&call, stored, obstacle).await,
     }
 }
