@@ -100,6 +100,9 @@ def add_license_files(crate: Component, declared: Json) -> None:
     files = sorted(path for path in crate.folder.rglob("*") if path.is_file())
     # The REUSE specification names each text after its licence, in a folder.
     crate.license_files = [path for path in files if LICENSE_FILE.match(path.name) or path.parent.name == "LICENSES"]
+    authors = tomllib.loads((HERE / "missing-texts.toml").read_text(encoding="utf-8")).get(crate.name)
+    if authors and not crate.license_files and "MIT" in crate.license.split(" OR "):
+        crate.license_files, crate.credit = [HERE / "texts/MIT.txt"], f"Copyright (c) {authors}"
     if not crate.license or not crate.license_files:
         sys.exit(f"{crate.ref} has no licence expression or no licence file; use a release that has both")
     bundles_c = crate.name.endswith("-sys") and any(path.suffix == ".c" for path in files)
