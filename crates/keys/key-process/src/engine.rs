@@ -468,7 +468,10 @@ impl KeyEngine {
             domain,
             public_keys,
         } = contents;
-        control.shares_in_test.clear();
+        // Shares must not outlast their slot. They do outlast its marking as tested on another node.
+        if control.public_keys != public_keys {
+            control.shares_in_test.clear();
+        }
         control
             .slot_keys
             .retain(|key| public_keys.contains(&key.public()));

@@ -463,7 +463,7 @@ commands! {
         proof: Proof,
     } -> RecoveredKeys;
     /// Collects one share of a slot while the domain is open. Enough of them open the slot, as
-    /// OpenSlot does. Any change of the seal discards the collected shares.
+    /// OpenSlot does. Adding or removing a slot discards the collected shares.
     70 OfferShare<'a> {
         /// The slot.
         name: String,

@@ -66,8 +66,9 @@ fn a_slot_counts_as_tested_only_after_enough_of_its_own_shares() {
         assert_eq!(offer(&server, share), outcome);
         assert_eq!(mark(&server, "given").err(), Some(Code::TooFewShares));
     }
-    server.rotate();
+    server.add("tpm", SealKind::Tpm);
     assert_eq!(offer(&server, &shares[1]), UnsealOutcome::ShareAccepted);
+    server.rotate();
     assert_eq!(offer(&server, &shares[2]), UnsealOutcome::Opened);
     let pending = mark(&server, "given").unwrap();
     server.confirm(pending);
