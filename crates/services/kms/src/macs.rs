@@ -13,6 +13,7 @@ use strongroom_key_protocol::command;
 use super::cryptography::{
     await_reply, key_arn, material_in_use, usable_key, would_have_succeeded,
 };
+use super::turns;
 
 /// KMS API, GenerateMac.
 pub(super) struct GenerateMac;
@@ -35,6 +36,7 @@ impl Operation for GenerateMac {
         let message = input.message.0.expose();
         let command = command::GenerateMac { token, message };
         let made = await_reply(request.core().key_process.call(&command)).await?;
+        turns::confirm_output(&request, key).await?;
         would_have_succeeded(input.dry_run)?;
         Ok(GenerateMacResponse {
             mac: Some(CiphertextType(made.mac)),
