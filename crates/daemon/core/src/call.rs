@@ -449,8 +449,9 @@ impl<'c> Call<'c> {
         Ok(())
     }
 
-    /// Returns `changes` together with the end of their approval, which thus allows them only once.
-    /// Errors: AccessDeniedException, which names the request that still lacks signatures.
+    /// Looks for the approvers' consent to `changes`, which affect a protected resource. Returns
+    /// `changes` with a further write that uses up the approval, so that it allows only one commit.
+    /// Errors: AccessDeniedException, which names the approval request that still lacks signatures.
     async fn use_approval(
         &self,
         changes: Changes,

@@ -10,7 +10,9 @@
 //! - A *history* is one cluster's series of commits under one prefix in etcd. It is unrelated to
 //!   the histories of backups.
 //! - A *confirmation* is a read from etcd which shows that the copy is current.
-//! - A *lease* is the right to serve for a few seconds after a confirmation.
+//! - A *lease* is the right to serve for a few seconds. A confirmation renews it. While etcd does
+//!   not answer or has lost its data, the answers of the other nodes can renew it instead; see
+//!   `failsafe.rs`.
 //! - The *roster* is the stored list of nodes. [`MemberState`] explains their states, such as
 //!   *present* and *absent*.
 //! - The *link* is the network connection between nodes.
@@ -169,9 +171,13 @@ pub struct Nodes {
     tasks: Mutex<Option<AbortHandle>>,
 }
 
-/// Permission to make changes. A node begins no new term while a `Lead` exists. The holder of a
-/// `Lead` therefore cannot commit, in a later term, a decision that it made before another leader's
-/// changes.
+/// The leader's permission to make changes. Hold it from before the records are read until the
+/// commit.
+///
+/// While a `Lead` exists, this node does not begin a new term. Otherwise the node could lose the
+/// leadership after the read, and regain it after another leader has changed the records. It would
+/// then commit a decision that rests on outdated reads. Without a new term, that commit fails
+/// because the node does not lead.
 pub struct Lead {
     _owner: Option<Arc<()>>,
 }
@@ -384,8 +390,12 @@ impl Nodes {
         self.options.copies_audit_log
     }
 
-    /// Returns whether this node began the cluster, and so was not invited. If it was a single
-    /// server before, the delivery positions that were stored at that time refer to its audit log.
+    /// Returns whether this node began the cluster, and so was not invited.
+    ///
+    /// Only that node can have been a single server before. A single server stores how far it has
+    /// delivered its audit log, to CloudTrail trails for example, without naming the log. The
+    /// delivery jobs use this function to decide whether such a stored position belongs to this
+    /// node's log.
     pub fn is_first(&self) -> bool {
         !self.options.file.is_invited()
     }
@@ -419,8 +429,9 @@ impl Nodes {
         self.view.borrow().position.index
     }
 
-    /// Returns the term of the last commit that the copy and its caches have. A leader's in-memory
-    /// counts are valid only within one term.
+    /// Returns the term of the last commit that the copy and its caches have. Code that keeps a
+    /// count in memory, such as the number of keys for a quota, notes the term with it. When the
+    /// term changes, another leader may have changed the records, so the code counts again.
     pub fn term(&self) -> u64 {
         self.view.borrow().position.term
     }
@@ -501,8 +512,10 @@ impl Nodes {
             !own.is_some_and(|own| matches!(own.state, MemberState::Present | MemberState::Absent))
         });
         self.view.send_modify(|view| {
-            // The time is read under the view's lock, so that no other node can be sent the
-            // previous position after `now`.
+            // A change waits for a node that lacks it until one lease after `now`. That suffices
+            // only if no reply with the previous position is made after `now`, because a node can
+            // renew its lease from such a reply (see `failsafe.rs`). Replies read the position from
+            // `view`, so the time is read under the view's lock.
             let now = self.now();
             view.advance(applied, now);
             if let Some(roster) = roster {

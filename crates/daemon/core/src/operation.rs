@@ -256,7 +256,7 @@ pub enum ResourceKind {
     TwoKeys,
     /// Two keys of the caller's account.
     TwoOwnKeys,
-    /// An alias, and the key or keys it names before and after.
+    /// An alias, and the keys that it names before and after the call.
     AliasAndKeys,
     /// A grant, whose own terms name the principals that may retire it.
     Grant,

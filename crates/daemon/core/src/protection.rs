@@ -20,8 +20,9 @@ use crate::storage::key::KeyName;
 use crate::storage::records::ProtectionRecord;
 use crate::storage::repository::{Changes, Repository};
 
-/// Account, ID of a key or HSM cluster -> its protection. Related multi-Region keys share an ID, and
-/// so a row. The row of a cluster outlasts it, and goes on protecting its backups.
+/// The table with one row for each protected resource, named by its account and the ID of the key
+/// or HSM cluster. Related multi-Region keys have the same ID, so they share a row. The row of a
+/// cluster remains when the cluster is deleted, and then protects the cluster's backups.
 pub const PROTECTIONS: Table = Table::Service(&ServiceTable {
     number: 244,
     name: "Protections",
@@ -91,7 +92,8 @@ impl Protection {
         )))
     }
 
-    /// Adds the end of the protection to `changes`, if there is one.
+    /// If the resource is protected, adds the deletion of its row to `changes`, which ends the
+    /// protection.
     pub fn end(&self, changes: Changes) -> Changes {
         match self.expect {
             Expect::At(version) => changes.delete(self.row.clone(), version),

@@ -28,9 +28,9 @@ pub enum Restriction {
     Sealed,
     /// The store does not match its anchor.
     Anchor,
-    /// The server only follows a journal.
+    /// The server is a standby that applies the journal, and answers no calls.
     Standby,
-    /// The server follows a journal, and answers the calls that change nothing.
+    /// The server is a standby that applies the journal, and answers the calls that change nothing.
     ReadOnly,
     /// The server is a read-only standby whose data may be older than its settings allow.
     Stale,

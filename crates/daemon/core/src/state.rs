@@ -240,8 +240,8 @@ impl State {
         }
     }
 
-    /// Reloads domain time from its record, which may be old. The rules for a start of the server
-    /// apply.
+    /// Reloads domain time from its record. The record may be old, so the time since it was written
+    /// is treated as if the server had been stopped for that long.
     pub fn reload_domain_time(&self) {
         *self.domain_clock() = read_domain_time(&self.records, &self.env);
     }

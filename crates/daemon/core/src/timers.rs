@@ -197,7 +197,8 @@ pub async fn flush_usage_if_due(core: &Core) {
     }
 }
 
-/// Returns the function of `job`, if it belongs to `schedule` and is not held.
+/// Returns the function of `job`, if the job belongs to `schedule` and no restriction, such as a
+/// hold, makes it wait.
 fn runnable(core: &Core, job: &Job, schedule: Schedule) -> Option<RunJob> {
     let Work::Scheduled(own, run) = job.work else {
         return None;

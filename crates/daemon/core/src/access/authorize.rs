@@ -83,6 +83,10 @@ pub trait Operation: Sized + Send + Sync + 'static {
 /// A resource that an operation acts on, as its input names it. The operation's row in its
 /// service's [`table!`](crate::table) lists actions. The n-th target needs the n-th action, or the
 /// last action if the row has fewer than n.
+///
+/// There are exceptions. [`Target::NewBucket`] and [`Target::NewSecret`] name their own action.
+/// [`Target::Rule`] ignores the action, although the row must list one. [`Target::Caller`] needs no
+/// action.
 pub enum Target<'i> {
     /// The caller's account, in the Region where something is created or listed. Only identity
     /// policies apply.
@@ -164,7 +168,9 @@ pub enum Target<'i> {
     NewBucket {
         /// Its name.
         name: &'i str,
-        /// One of the operation's actions; the input decides which of them are needed.
+        /// The action to authorize, in place of the one from the operation's row. The input decides
+        /// which actions a creation needs: tags, for example, also need the action that adds tags.
+        /// The operation returns one target for each action.
         action: &'static str,
     },
     /// A secret by name or ARN, which need not exist.
@@ -173,7 +179,9 @@ pub enum Target<'i> {
     NewSecret {
         /// Its name.
         name: &'i str,
-        /// One of the operation's actions; the input decides which of them are needed.
+        /// The action to authorize, in place of the one from the operation's row. The input decides
+        /// which actions a creation needs: tags, for example, also need the action that adds tags.
+        /// The operation returns one target for each action.
         action: &'static str,
     },
     /// A grant like [`Target::Grant`], named by one of its tokens.
@@ -477,6 +485,9 @@ impl<'r> TargetCheck<'r, '_> {
     /// actions also its permissions boundary.
     fn entity(&self, entity: &Entity<'_>) -> Result<Resource, Failure> {
         let known = entity.look_up(self.call)?;
+        // The server makes IAM calls with a delegation when an owner shares a resource. The
+        // delegated check then decides alone, and the caller's IAM policies are not evaluated here.
+        // No request can set a delegation.
         if let Some(check) = self.call.delegation {
             return check().map(|()| Resource::Account);
         }
@@ -673,9 +684,9 @@ impl<'r> TargetCheck<'r, '_> {
 
     /// Authorizes the retirement of `grant` on `key`.
     ///
-    /// CAP: a missing grant gets the same denial as a resource that the caller may not see. If the
-    /// key belongs to another account, that denial is also returned when the key is missing, or
-    /// when the grant does not let the caller retire it.
+    /// As recorded from live AWS, a missing grant gets the same denial as a resource that the
+    /// caller may not see. If the key belongs to another account, that denial is also returned when
+    /// the key is missing, or when the grant does not let the caller retire it.
     fn grant(&self, key: &KeyName, grant: Option<GrantRecord>) -> Result<Resource, Failure> {
         let is_own = key.account == self.call.caller.account;
         let records = &self.call.core.records;
@@ -820,9 +831,10 @@ impl<'r, O: Operation> Authorized<'r, O> {
         self.commit_at(self.env().clock.now(), changes).await
     }
 
-    /// As [`Authorized::commit`], but dates the audit record at `time`. Use it for a change that
-    /// stores its own time and from which the delivery of events starts or stops, so that the
-    /// change and its audit record have the same time.
+    /// As [`Authorized::commit`], but dates the audit record at `time`. Use it if the change stores
+    /// a time that its audit record must have too. StartLogging and StopLogging, for example, store
+    /// when a trail starts and stops logging. The trail includes the events of those two calls only
+    /// if their times lie within that period.
     pub async fn commit_at(&self, time: UnixMillis, changes: Changes) -> Result<(), Failure> {
         let (call, input) = (self.call, self.input);
         let check_access = || authorize::<O>(call, input, &O::targets(input)).map(drop);

@@ -8,7 +8,8 @@ use crate::call::Call;
 use crate::catalog::Catalog;
 use crate::operation::Input;
 
-/// The services whose every action is known. Of the others, AWS has many that this server lacks.
+/// The services for which this server knows every action, so that an unknown action must be a
+/// mistake. In other services, AWS has many valid actions that this server lacks.
 const COMPLETE_SERVICES: [&str; 3] = ["kms:", "secretsmanager:", "strongroom:"];
 /// Permissions that no operation lists.
 const OTHER_ACTIONS: [&str; 1] = ["kms:SynchronizeMultiRegionKey"];
@@ -73,7 +74,9 @@ pub fn unknown_actions_in(catalog: &Catalog, policy: &Policy) -> Vec<String> {
         {
             return None;
         }
-        // Short names of services resemble each other, as sns and kms do.
+        // The candidates are the actions of the same service, and the same action in another
+        // service, in case the service is mistyped. A service name of up to three letters is never
+        // taken for a typo: `sns` is within two edits of `kms`, but is a real service.
         let related = known.iter().filter(|(_, known)| {
             known
                 .split_once(':')

@@ -1,7 +1,7 @@
 //! Looks up managed policies by ARN or by stored reference.
 //!
-//! ARNs are case-insensitive (CAP), so authorization must use the ARN of the policy that was found.
-//! Otherwise another spelling would bypass a condition on iam:PolicyARN.
+//! As recorded from live AWS, these ARNs are case-insensitive, so authorization must use the ARN of
+//! the policy that was found. Otherwise another spelling would bypass a condition on iam:PolicyARN.
 
 use std::sync::Arc;
 

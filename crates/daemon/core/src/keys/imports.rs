@@ -308,8 +308,8 @@ impl KeyRecord {
         }
     }
 
-    /// Returns the key's state after an import or a deletion of material. CAP: in AWS, even a
-    /// disabled key becomes Enabled once it has all of its material.
+    /// Returns the key's state after an import or a deletion of material. As recorded from live
+    /// AWS, even a disabled key becomes Enabled once it has all of its material.
     fn state_of_material(&self) -> KeyState {
         match self.state {
             KeyState::PendingDeletion | KeyState::PendingReplicaDeletion => self.state,

@@ -56,8 +56,9 @@ pub async fn rotate(state: &State, key: &Arc<Key>, kind: RotationKind) -> Result
             .last_mut()
             .ok_or(Cause::Invariant("a rotated key has no material"))?;
         current.rotated = Some(RotationMark { date, kind });
-        // For an asymmetric or HMAC key, only the Vault API uses the new material. The KMS API
-        // keeps using the first material, so that its clients can pin the public key.
+        // For an asymmetric or HMAC key, the new material is used only by the Vault API, and by KMS
+        // calls that select it with `KeyVersion`. Other KMS calls keep using the first material, so
+        // that their clients can pin the public key.
         if !is_symmetric {
             current.role = MaterialRole::TransitVersion;
         }

@@ -66,7 +66,8 @@ fn agree(one: UnixMillis, other: UnixMillis) -> bool {
     Duration::from_millis(one.0.abs_diff(other.0)) <= DIFFERENCE_MAX
 }
 
-/// Returns whether a majority agrees with another clock, but none with `own`.
+/// Returns whether a majority of all clocks agrees with one of `others`, while no majority agrees
+/// with `own`.
 fn is_outvoted(own: UnixMillis, others: impl Iterator<Item = UnixMillis>) -> bool {
     let all: Vec<_> = others.chain([own]).collect();
     let has_majority = |time| all.iter().filter(|it| agree(time, **it)).count() * 2 > all.len();

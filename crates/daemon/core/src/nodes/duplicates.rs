@@ -95,8 +95,9 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         if let Some(own) = if is_owner { former } else { own }
             && nodes.ask_member(own, &probe, COMPARE_TIMEOUT).await == Ok(true)
         {
-            // This process may have become the owner while it waited for the reply. It then stays,
-            // and its next probe makes the other process a duplicate.
+            // This process may have become the owner while it waited for the reply. It then does
+            // not become a duplicate itself, and its next probe makes the other process a
+            // duplicate.
             match is_owner || (former.is_some() && nodes.is_owner()) {
                 true => nodes.note_duplicate(nodes.id()),
                 false => nodes.become_duplicate(),

@@ -20,11 +20,12 @@ const PULSE_SILENCE_MAX: Duration = Duration::from_secs(2);
 const PULSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a leader that stepped down leaves the election to the others.
 const ABSTENTION: Duration = Duration::from_secs(3);
-/// How long an impaired leader stays in office, counted from when it last stepped down, if no other
-/// node has taken over in its place. See [`Nodes::impairment`].
+/// The least time before a leader with an impairment, such as a full disk, steps down again. If no
+/// other node took over the last time, this node leads again, and keeps leading for the rest of
+/// this time. See [`Nodes::impairment`].
 const IMPAIRED_TERM: Duration = Duration::from_secs(30);
-/// How long this node goes on although most other nodes disagree with its clock. That can happen
-/// briefly while an operator corrects one node after another.
+/// How long this node waits before it ends its lease and its term because most other nodes disagree
+/// with its clock. That can happen briefly while an operator corrects one node after another.
 const WRONG_CLOCK_GRACE: Duration = Duration::from_secs(2);
 
 const NO_LEADER: &str = "no node has taken the lead; see `strongroom status --all`";

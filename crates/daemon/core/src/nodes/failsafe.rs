@@ -1,9 +1,11 @@
 //! Renews this node's lease while etcd does not answer, or has lost its data.
 //!
-//! If this node lacks a change, another node acknowledges that change to its client only after
-//! having had it in its own copy of the store for a full lease period. Therefore, if no node is
-//! ahead of this node at some instant, this node can safely serve for one lease period from that
-//! instant.
+//! The renewal rests on the other nodes' answers, in which each reports the last commit in its copy
+//! of the store. Suppose that at some instant no other node has a commit that this node lacks. A
+//! change that this node lacks can then reach another node's copy only after that instant. That
+//! node reports success to its client only once this node has the change too, or a full lease
+//! period after the change reached its copy. So for one lease period from that instant, this node
+//! lacks no change that a client has been told of, and can safely serve.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,8 +61,10 @@ impl Nodes {
     /// Undoes [`Nodes::serve_read_only`], if it applies.
     pub fn end_read_only(&self) {
         if locked(&self.waived_nodes).take().is_some() {
-            // End the lease that the override allowed, because a leader may acknowledge changes
-            // without waiting for it to expire.
+            // The present lease may have been renewed only because of `serve_read_only`: without
+            // the answers of some nodes, or while the roster did not mark this node as present. A
+            // leader does not wait for such a lease to expire before it acknowledges a change, so
+            // end the lease now.
             self.end_lease();
         }
     }
@@ -77,8 +81,8 @@ impl Nodes {
     /// Renews the lease, counting from the oldest of the other nodes' last answers. The error says
     /// what prevents that.
     fn renew_from_peers(&self) -> Result<(), String> {
-        // The lock is held until the lease is renewed, so that no renewal can follow the end of an
-        // operator's override.
+        // The lock is held until the lease is renewed, so that a renewal that relies on
+        // `serve_read_only` cannot take effect after `end_read_only` has ended the lease.
         let waived_nodes = locked(&self.waived_nodes);
         if !self.options.serves_without_store && waived_nodes.is_none() {
             return Err(format!(

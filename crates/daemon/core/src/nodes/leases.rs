@@ -1,7 +1,7 @@
-//! Renews this node's lease: its right to serve. A renewal needs a *confirmation*, a read of the
-//! last commit from etcd. The lease counts from the moment when that read was sent. It is granted
-//! only once this node's copy of the store has every commit that etcd or any other node had
-//! reported by then.
+//! Renews this node's lease: its right to serve. A renewal in this module needs a *confirmation*, a
+//! read of the last commit from etcd. The lease counts from the moment when that read was sent. It
+//! is granted only once this node's copy of the store has every commit that etcd or any other node
+//! had reported by then. [`super::failsafe`] renews the lease while etcd does not answer.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

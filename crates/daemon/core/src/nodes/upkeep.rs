@@ -1,5 +1,6 @@
 //! Keeps etcd from filling up. The leader discards old revisions. Ordinary changes are refused
-//! early, while etcd still has room for changes of the leader and for nodes to join and leave.
+//! early, while etcd still has room for the election of a new leader and for nodes to join and
+//! leave.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

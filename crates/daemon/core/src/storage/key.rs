@@ -397,7 +397,7 @@ impl KeyRecord {
 
     /// Returns the automatic rotation that callers see.
     pub fn reported_rotation(&self) -> Option<RotationRecord> {
-        // CAP: AWS managed keys rotate, but report that rotation is off.
+        // Recorded from live AWS: AWS managed keys rotate, but report that rotation is off.
         self.active_rotation()
             .filter(|_| self.managed_for.is_none())
     }

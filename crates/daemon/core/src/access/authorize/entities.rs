@@ -161,8 +161,8 @@ impl Known {
         }
     }
 
-    /// Makes denials show `kind name` instead of the ARN. CAP, OBS: IAM's denials name an existing
-    /// entity by its name, and a new one by its ARN.
+    /// Makes denials show `kind name` instead of the ARN. As recorded from live AWS and seen in
+    /// public logs, IAM's denials name an existing entity by its name, and a new one by its ARN.
     fn called(self, kind: &str, name: &str) -> Self {
         Self {
             name: Some(format!("{kind} {name}")),

@@ -157,8 +157,8 @@ impl<'r> TargetCheck<'r, '_> {
                 Verdict::Allowed => {}
                 Verdict::Denied(denied) => {
                     self.note_denial(action, &guarded(role, arn), &denied.0, fill);
-                    // CAP: if sts:SetSourceIdentity is denied, AWS's message names the operation's
-                    // own action instead.
+                    // Recorded from live AWS: if sts:SetSourceIdentity is denied, AWS's message
+                    // names the operation's own action instead.
                     let told = match action {
                         SET_SOURCE_IDENTITY => self.action,
                         other => other,

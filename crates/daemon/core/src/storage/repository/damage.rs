@@ -74,7 +74,7 @@ impl<R> Readable<R> {
         }
     }
 
-    /// Returns the page for [`scan`].
+    /// Converts the page to the type that [`scan`] takes, and keeps the records' versions.
     pub fn with_versions(self) -> Listed<Stored<R>> {
         Listed {
             records: self.records,
@@ -82,7 +82,7 @@ impl<R> Readable<R> {
         }
     }
 
-    /// Returns the page for [`scan`], with only the records.
+    /// Converts the page to the type that [`scan`] takes, and drops the records' versions.
     pub fn without_versions(self) -> Listed<R> {
         let records = self.records.into_iter().map(|stored| stored.record);
         Listed {

@@ -173,8 +173,10 @@ impl Repository {
         // Boxed, so that it does not enlarge the future of every call.
         if self.copies_changes() && Box::pin(flush(journal)).await {
             // If another history is live, a recovery would ignore this copy, so report the
-            // revocation as uncopied. It is not added to the journal's count, because no later file
-            // would clear it. `resume` lists such revocations instead.
+            // revocation as uncopied. It is not added to the journal's count of uncopied
+            // revocations. That count is cleared when a later journal file is stored, but no file
+            // of this history would make a recovery see the revocation. `resume` lists such
+            // revocations instead.
             if journal.is_passed_over() {
                 uncopied::note();
             }
@@ -245,7 +247,8 @@ impl Repository {
     }
 }
 
-/// Returns whether a file was stored that has all earlier commits.
+/// Waits briefly for a journal file that has all earlier commits, and returns whether that file was
+/// stored.
 async fn flush(journal: &Arc<Journal>) -> bool {
     matches!(journal.copy(None, Commit::default()).await, Ok(Some(_)))
 }

@@ -1,7 +1,9 @@
 //! Derives the [`Restriction`]s of an unsealed server from its records, cluster and journal.
 //!
 //! A *term* is the period in which one node leads a cluster; a single server is always in term 0. A
-//! *promotion* makes a standby the main server, and supersedes this server.
+//! *promotion* makes a standby the main server, and supersedes this server. The *journal's writer*
+//! is the background task that copies commits to the backup target, and that compares the store
+//! with the journal there.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -28,20 +30,25 @@ const CONFIRMATION_AGE_MAX: Duration = Duration::from_secs(10);
 /// The in-memory inputs of the restrictions, and cached results of reading the stored inputs.
 #[derive(Default)]
 pub(crate) struct Gate {
-    /// The marker file that keeps the server on hold until a record replaces it.
+    /// The path of a marker file in the data folder, and the hold that the file requests. While
+    /// this is set, the server is on hold whatever the store says. It is cleared once the hold has
+    /// been written to the store's [`RestoreRecord`].
     pub(crate) marker: Mutex<Option<(PathBuf, HoldRequest)>>,
     pub(super) clock: OnceLock<Arc<dyn Clock>>,
-    /// The kind of hold, if any, that the last successful read found. The outer `None` means that
-    /// no read has succeeded yet.
+    /// The kind of hold, if any, that the last successful read of the hold found. The outer `None`
+    /// means that no read has succeeded yet.
     last_hold: Mutex<Option<Option<Restriction>>>,
-    /// Caches whether the store is behind, so that read-only calls need not read the hold. The
-    /// timers refresh it twice a second.
+    /// Whether the last read of the hold found [`Restriction::Behind`]. Every call checks that
+    /// restriction, and while this flag is false the check need not read the store. The timers
+    /// refresh the flag twice a second.
     was_behind: AtomicBool,
     is_cut_off: AtomicBool,
     /// Grows whenever the [`JournalRecord`] may have changed.
     lineage_changes: AtomicU64,
-    /// The value of `lineage_changes` plus one at the last read of the [`JournalRecord`] that
-    /// showed no promotion. While it still matches, calls need not read the record again.
+    /// Caches that the [`JournalRecord`] showed no promotion: one more than the value that
+    /// `lineage_changes` had at that read. Until `lineage_changes` grows, calls need not read the
+    /// record again. One is added because both counters start at zero, which must not look as if
+    /// the record had been read.
     unpromoted_at: AtomicU64,
     has_seen_promotion: AtomicBool,
     /// Whether the journal has shown, since the unsealing, that no standby was promoted.
@@ -113,8 +120,10 @@ impl Repository {
                 self.gate.was_behind.load(Ordering::SeqCst) && self.hold() == Some(restriction)
             }
             Restriction::Forked => self.hold() == Some(restriction),
-            // This matches every kind of hold. `check` reads the hold once for each restriction,
-            // and would otherwise miss a hold that begins or changes its kind between those reads.
+            // `Restored` applies during any hold, also one of the kind `Behind` or `Forked`.
+            // `check` tests those two kinds first, and reads the hold anew for each test. If each
+            // test matched only its own kind, a hold that began or changed its kind between two
+            // reads could pass all three tests.
             Restriction::Restored => self.hold().is_some(),
             Restriction::JournalRequired => self.lacks_required_journal(),
             Restriction::Uncompared => self.is_uncompared(),
@@ -146,9 +155,13 @@ impl Repository {
         self.gate.has_seen_promotion.store(true, Ordering::SeqCst);
     }
 
-    /// Ends [`Restriction::MayBeSuperseded`]. A later outage of the backup target does not bring
-    /// the restriction back, because clients would then lose the only server that accepts
-    /// revocations.
+    /// Ends [`Restriction::MayBeSuperseded`], because the journal shows that no standby was
+    /// promoted.
+    ///
+    /// The restriction does not return if the journal later becomes unreadable. It makes the server
+    /// report that it is not ready, so load balancers would send all calls to the standby. A
+    /// standby accepts no changes, so nobody could revoke access during an outage of the backup
+    /// target.
     pub fn rule_out_promotion(&self) {
         self.gate
             .has_ruled_out_promotion
@@ -164,9 +177,12 @@ impl Repository {
             .store(false, Ordering::SeqCst);
     }
 
-    /// Records whether a server without a journal has found a competing history in its backup
-    /// target, in a search that began in `term`. Once this has been called, a leader destroys
-    /// nothing until a search of its present term is recorded.
+    /// Records the result of a search of the backup target for a competing history. Only a server
+    /// that makes backups but has no journal needs this search. `term` is the term in which the
+    /// search began.
+    ///
+    /// Such a server first calls this with `None` when it is unsealed, before any search. From that
+    /// call on, a leader destroys nothing unless the recorded search began in its present term.
     pub fn set_target_check(&self, term: Option<u64>, has_other_history: bool) {
         *locked(&self.gate.target_check) = Some(TargetCheck {
             term,
@@ -174,14 +190,17 @@ impl Repository {
         });
     }
 
-    /// Returns whether the present term needs a call of [`Self::set_target_check`].
+    /// Returns whether this server must still search its backup target for a competing history in
+    /// the present term. See [`Self::set_target_check`].
     pub fn awaits_target_check(&self) -> bool {
         let check = *locked(&self.gate.target_check);
         check.is_some_and(|check| check.term != self.leading_term())
     }
 
-    /// Returns whether the server has a journal, and has not compared the store with it since it began
-    /// to lead or lost its target.
+    /// Returns whether the server has a journal, but no valid result of comparing the store with
+    /// that journal. There is no result after unsealing. The journal's writer also discards the
+    /// result when it fails, as in an outage of the backup target, and when it stops writing, as
+    /// when this node no longer leads.
     pub fn awaits_comparison(&self) -> bool {
         let journal = self.journal.get();
         journal.is_some_and(|journal| journal.confirmation().is_none())
@@ -192,13 +211,16 @@ impl Repository {
         self.read_hold().ok()??.cause
     }
 
-    /// Returns the [`JournalRecord::branch`].
+    /// Returns the history that this server began without an operator, if it is in one. It does
+    /// that when it cannot find the end of its journal, or when its data folder was moved.
     pub fn branch(&self) -> Result<Option<Branch>, Failure> {
         let stored = self.read::<JournalRecord>(&JournalRecord::name())?;
         Ok(stored.and_then(|stored| stored.record.branch))
     }
 
-    /// Returns the [`JournalRecord::fork_found`], unless that record is damaged.
+    /// Returns when this server, running without a journal, found a competing history in its backup
+    /// target. Returns `None` if it has found none since it was last resumed, or if the
+    /// [`JournalRecord`] is damaged.
     pub fn fork_found(&self) -> Result<Option<Millis>, Failure> {
         let stored = skip_damage(self.read::<JournalRecord>(&JournalRecord::name()))?.flatten();
         Ok(stored.and_then(|stored| stored.record.fork_found))
@@ -217,7 +239,8 @@ impl Repository {
             || matches!(self.branch(), Ok(Some(branch)) if branch.is_unconfirmed_move())
     }
 
-    /// See [`Branch::lacks_journal_end`].
+    /// Returns whether this server began a new history because the end of its journal was missing,
+    /// and no operator has confirmed that history.
     pub fn lacks_journal_end(&self) -> Result<bool, Failure> {
         Ok(self.branch()?.is_some_and(|it| it.lacks_journal_end()))
     }
@@ -287,13 +310,16 @@ impl Repository {
         is_ended
     }
 
-    /// Returns whether the store lists a standby that serves, or has served until its promotion.
+    /// Returns whether the store's list of serving standbys has any entry. That includes a standby
+    /// that has since been promoted, or that an operator has declared gone. Returns false if the
+    /// list cannot be read.
     pub fn has_listed_standby(&self) -> bool {
         let stored = self.read::<StandbysRecord>(&StandbysRecord::name());
         stored.is_ok_and(|stored| stored.is_some_and(|stored| !stored.record.0.is_empty()))
     }
 
-    /// Returns whether the store lists a serving standby, or that list cannot be read.
+    /// Returns whether the store lists a serving standby that was neither promoted nor declared
+    /// gone. Returns true if the list cannot be read.
     fn may_have_serving_standby(&self) -> bool {
         match self.read::<StandbysRecord>(&StandbysRecord::name()) {
             Ok(stored) => {
@@ -319,8 +345,10 @@ impl Repository {
                 let age = journal.confirmation().map(|found| found.time.age(&**clock));
                 age.is_none_or(|age| age > CONFIRMATION_AGE_MAX) || is_unconfirmed.unwrap_or(true)
             }
-            // Without a journal, an unreadable `JournalRecord` does not count. Only the journal's
-            // writer would replace it, so it would block deletions for good.
+            // `is_unconfirmed` is an error if the `JournalRecord` is unreadable. The arm above
+            // treats that as doubt, which lasts until the journal's writer replaces the record. A
+            // server without a journal has no such writer, so here the doubt would block deletions
+            // forever. The error is therefore ignored.
             None => is_unconfirmed.unwrap_or(false) || self.awaits_target_check(),
         };
         let is_moved = self.gate.is_moved.load(Ordering::SeqCst);

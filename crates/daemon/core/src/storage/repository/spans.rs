@@ -126,8 +126,8 @@ impl Repository {
     }
 
     /// Commits `changes`, which hold no user's data, together with an edit of the
-    /// [`JournalRecord`]. Restrictions are not checked, because commits of this kind are what
-    /// begins and ends them.
+    /// [`JournalRecord`]. Restrictions are not checked, because these commits themselves begin and
+    /// end restrictions, such as a hold.
     pub async fn commit_with_journal_record(
         &self,
         changes: Changes,
