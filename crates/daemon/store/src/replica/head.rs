@@ -35,7 +35,7 @@ pub(super) struct Head {
     pub(super) previous_revision: Revision,
     #[n(3)]
     pub(super) leader: NodeId,
-    /// The root of all rows except the head.
+    /// The [`Root`](crate::anchor::Root), a keyed digest, of all rows except the head.
     #[cbor(n(4), with = "minicbor::bytes")]
     pub(super) root: [u8; 32],
     /// The [`digest`] of the rows that the transaction wrote.

@@ -1,4 +1,5 @@
-//! The keys of a shared store, and how rows are written there.
+//! The keys of a shared store, and how rows are written there. A *copy* is one node's local replica
+//! of the shared store.
 
 use super::head::Head;
 use crate::engine::{Entry, KEY_BYTES_MAX, VALUE_BYTES_MAX};
@@ -18,14 +19,18 @@ pub(super) const INVITATIONS: &[u8] = b"i/";
 pub(super) const ADDRESSES: &[u8] = b"a/";
 /// Precedes the number of a node, in the key that names its owning process.
 pub(super) const OWNERS: &[u8] = b"o/";
-/// Precedes the key of each row.
+/// The prefix of the store's rows. A row's key in the shared store is this prefix followed by its
+/// key in a copy.
 pub(super) const ROWS: &[u8] = b"r/";
-/// The first key after all rows.
+/// The exclusive end of the range of keys that begin with [`ROWS`], because `0` is the byte after
+/// `/`.
 pub(super) const ROWS_END: &[u8] = b"r0";
-/// Begins the value that replaces the head when the store is moved away.
+/// `strongroom move` closes the shared store by writing, under [`HEAD`], a value that begins with
+/// these bytes. Nodes that find it there stop serving and committing.
 pub(super) const MOVED: &[u8] = b"moved";
 
-/// The key of the head in a copy.
+/// The key under which a copy keeps the head of its last commit. The shared store has no such row
+/// under [`ROWS`], because it keeps its head under [`HEAD`].
 pub(super) const COPY_HEAD: &[u8] = &[Table::Head.number()];
 /// The key of the row that lists the recent terms (periods of one leader).
 pub(super) const TERMS: &[u8] = &[Table::Terms.number()];
@@ -33,7 +38,8 @@ pub(super) const TERMS: &[u8] = &[Table::Terms.number()];
 /// The bytes that the shared store needs for a row beyond its key and value.
 pub(super) const ROW_OVERHEAD_BYTES: usize = ROWS.len() + size_of::<u64>();
 
-/// Returns the write of a row: version (8, big-endian) ‖ value.
+/// Returns the shared store's write for the row `key`. `entry` is the row's version and value, or
+/// `None` for a deletion. The written value is version (8, big-endian) ‖ value.
 pub(super) fn encode(key: &[u8], entry: Option<(u64, &[u8])>) -> SharedWrite {
     let value = entry.map(|(version, value)| [&version.to_be_bytes(), value].concat());
     ([ROWS, key].concat(), value)

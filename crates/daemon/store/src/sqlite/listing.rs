@@ -13,10 +13,13 @@ use super::open::connect;
 
 /// Returns all keys with the identities of their rows.
 ///
-/// The set proves absence, meaning that a key outside it certainly does not exist, only if the
-/// index matches `expected`, is sorted so that lookups find each key, and covers every row of the
-/// table, because a scan would miss a row that the index lacks. The count and digest alone do not
-/// stop an attacker who can write the file, since they are stored in it.
+/// The set *proves absence* if a key outside it certainly does not exist. It is marked so only if
+/// all of these hold: the index has the count and digest of keys in `expected`; the index is
+/// sorted, because a lookup could otherwise miss a key; and the index has an entry for every row of
+/// the table, because a scan goes through the index and would otherwise miss a row.
+///
+/// The first check would not be enough. `expected` is stored in the same file, so an attacker who
+/// can write the file could remove a key from the index and adjust `expected` to match.
 pub(super) fn read(
     path: &Path,
     connection: &Connection,
@@ -255,7 +258,9 @@ pub(super) fn for_each_row(
     Ok(())
 }
 
-/// Returns the first bytes of a value. SQLite returns NULL for them if the value is empty.
+/// Returns the whole blob in `column`, for [`Identity::of`]. An identity needs only the first 25
+/// bytes of a value, so some queries select just those with `substr`. SQLite's `substr` returns
+/// NULL for an empty value, so NULL is read as an empty blob.
 pub(super) fn read_head<'r>(row: &'r Row<'_>, column: usize) -> rusqlite::Result<&'r [u8]> {
     Ok(row.get_ref(column)?.as_blob_or_null()?.unwrap_or_default())
 }

@@ -1,6 +1,8 @@
 //! `store.manifest` lists the rows of a large store that was closed cleanly, so that the next start
 //! can serve requests before it has read them all. A manifest is valid for one start, and only for
-//! the exact state of the store that it describes.
+//! the exact state of the store that it describes. That state includes the [`Root`], a keyed digest
+//! of all rows, and the *statement*, with which the key process has authenticated that root for the
+//! anchor.
 //!
 //! The format is title (8) ‖ salt (24) ‖ SHA-256(sequence ‖ count and digest of the keys ‖
 //! statement) ‖ root (32), then the rows in pieces of 32,768. Each piece is

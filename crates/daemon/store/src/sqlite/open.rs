@@ -349,7 +349,8 @@ pub(super) fn read_totals(connection: &Connection) -> rusqlite::Result<Totals> {
     )
 }
 
-/// Returns the statement in the file. An overlong statement counts as missing.
+/// Returns the anchor's statement of the store's state, which the `meta` row holds. An overlong
+/// statement counts as missing.
 pub(super) fn read_statement(connection: &Connection) -> rusqlite::Result<Option<Vec<u8>>> {
     let query = format!(
         "SELECT iif(length(statement) <= {STATEMENT_BYTES_MAX}, statement, NULL) FROM meta WHERE id=1"

@@ -23,7 +23,8 @@ const NICENESS: i32 = 5;
 /// The number of SQLite operations between checks for cancellation: a few milliseconds.
 const OPERATIONS: i32 = 100_000;
 
-/// A snapshot of the store, and the root that it must have.
+/// A snapshot of the store, and the [`Root`], a keyed digest of all rows, that the snapshot must
+/// have.
 pub(super) struct Survey {
     table: Connection,
     index: Connection,

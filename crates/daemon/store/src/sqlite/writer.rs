@@ -1,5 +1,8 @@
 //! The writer thread: batches queued commits into one transaction, and acknowledges them once it is
 //! on disk. It must never acknowledge earlier, nor continue after a write whose outcome is unknown.
+//!
+//! In these comments, a *statement* is not SQL. It is the record with which the key process
+//! authenticates the state of the store. The store and the anchor each keep the latest one.
 
 mod overwrite;
 mod replay;
@@ -570,7 +573,8 @@ impl<'a> Transaction<'a> {
         Ok(authenticated)
     }
 
-    /// Updates the schema version if this transaction has changed a marker.
+    /// Updates the schema version if this transaction has changed a [`Marker`], one of the rows
+    /// that record the store's version.
     fn follow_markers(&self) -> Result<(), Failure> {
         let is_changed = |marker: &Marker| self.changed.contains_key(&KeyHash::of(&marker.key()));
         if !Marker::ALL.iter().any(is_changed) {
