@@ -1,5 +1,10 @@
-//! The headers with which a service states, on its own socket, that it calls as itself and on
-//! behalf of which resource. They are never read from requests that arrive in any other way.
+//! Parses the headers of requests from a trusted local service, such as the S3 gateway. Each such
+//! service has its own Unix socket, which identifies it, so it need not sign its requests.
+//!
+//! The `Authorization` header says whether the service calls under its own identity, or for a
+//! client that the server has authenticated. Two further headers can name the resource, and its
+//! account, for which the service calls. These headers are trusted only on a service's socket, and
+//! are never read from other requests.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -36,8 +41,8 @@ pub(super) fn forwarded(headers: &HeaderMap) -> Option<&str> {
 /// Returns the Region that a service calls, and the account on whose behalf it does so:
 /// `Authorization: Strongroom-Service Region=us-east-1, Account=111122223333`.
 pub(super) fn scope(headers: &HeaderMap) -> Result<(Region, AccountId), AuthFailure> {
-    // These requests have no signature that would fix the value of a repeated header, so no header
-    // may be repeated.
+    // If a header appeared twice, it would be ambiguous which value counts. No signature covers the
+    // headers of these requests, so refuse any repeated header here.
     let mut names = headers.keys();
     if let Some(name) = names.find(|name| headers.get_all(*name).iter().count() > 1) {
         return Err(AuthFailure::DuplicatedHeader(name.to_string()));

@@ -19,12 +19,14 @@ const UNSIGNED_TIME_MAX: Duration = Duration::from_secs(30);
 pub(super) struct SigningWatch {
     /// The length of the log at the previous check.
     sequence: Option<u64>,
-    /// The length that a checkpoint must cover, and when it was first seen.
+    /// The number of records that a checkpoint (a signature over the log) must cover, and the time
+    /// at which the log was first seen to have that many.
     awaited: Option<(u64, Instant)>,
 }
 
 impl SigningWatch {
-    /// Takes the log's status, or `None` while the server is sealed.
+    /// Returns a finding if records have stayed unsigned for too long. `status` is the log's
+    /// present status, or `None` while the server is sealed.
     pub(super) fn observe(
         &mut self,
         status: Option<&AuditStatus>,
@@ -39,8 +41,10 @@ impl SigningWatch {
             self.awaited.get_or_insert((status.sequence, now));
         }
         let covered = status.last_checkpoint.map_or(0, |last| last.sequence);
-        // The log becomes shorter when a reverted log is replaced, so limit the awaited length to
-        // the current one.
+        // Once a checkpoint covers the awaited records, wait for any newer unsigned ones. The log
+        // can now have fewer records than are awaited: if it was rolled back, as with a disk
+        // snapshot, the server replaces it with a new, shorter log. No checkpoint would reach the
+        // awaited number then, so it is enough that one covers the whole present log.
         if self
             .awaited
             .is_some_and(|(sequence, _)| sequence.min(status.sequence) <= covered)

@@ -21,8 +21,8 @@ use crate::server::{Secrets, Server, Unsealing};
 
 /// The pause between checks of unchanged sources. It is long because a check may hash a passphrase.
 const INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The pause before the first check. It must be short enough to find a lasting fault again before
-/// webhooks report that the fault has ended.
+/// The pause before the first check. A restart forgets the reported faults, so the pause must be
+/// short enough to find a lasting fault again before webhooks report that the fault has ended.
 const FIRST_PAUSE: Duration = Duration::from_secs(60);
 
 pub(in crate::server) const WRONG_SECRET: &str = "the secret configured in [seal] does not unseal \

@@ -1,5 +1,6 @@
 //! Remembers known damage across restarts. A start reads neither every record nor every segment of
-//! the audit log, so it would not find the damage again. The file only says where to look.
+//! the audit log, so it would not find the damage again. The file `damage.json` is not trusted as
+//! proof of damage: it only lists the records and segments to check again.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -76,7 +77,8 @@ impl KnownDamage {
         }
     }
 
-    /// Adds the damage that `server` has found, and drops what was repaired. Blocks.
+    /// Adds the damage that `server` has found, drops the entries that were repaired, and saves the
+    /// file. It blocks on file I/O.
     pub(super) fn update(&mut self, server: &Server) {
         let mut current = self.clone();
         let Self::V1 { rows, segments } = &mut current;

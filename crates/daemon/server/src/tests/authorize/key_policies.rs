@@ -168,8 +168,8 @@ async fn administrators_cannot_use_and_users_cannot_administer() {
 }
 
 /// Tests which other policies must allow a call, for each way in which a key policy can name the
-/// caller. The sources are the KMS Developer Guide, "Determining access", and related captures for
-/// grants from live AWS (CAP).
+/// caller. The sources are the KMS Developer Guide, "Determining access", and responses that were
+/// recorded from live AWS for similar cases with grants.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_named_how_needs_what_else() {
     let bench = Bench::new().await;
