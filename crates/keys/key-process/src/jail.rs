@@ -56,8 +56,9 @@ pub struct Confined {
     contacts: Contacts,
 }
 
-/// Denies ptrace and /proc/pid/mem to the process's own user. Call it before anything else, because
-/// it does not revoke access that another process has already opened.
+/// Makes the process undumpable, so that other processes of the same user can neither attach to it
+/// with ptrace nor open its /proc/pid/mem. Call it before anything else, because a process that has
+/// already attached or opened that file keeps its access.
 ///
 /// # Errors
 /// [`JailError::Dumpable`] when the kernel refuses.
@@ -65,8 +66,10 @@ pub fn forbid_dumping() -> Result<(), JailError> {
     privileges::forbid_dumping().map_err(JailError::Dumpable)
 }
 
-/// Enters the first step of the sandbox. The process keeps only `channels`, standard error, the
-/// resources for its `contacts`, and the ability to create threads.
+/// Enters the first step of the sandbox. It closes every descriptor but `channels` and standard
+/// error, and gives up access to files, the network and all privileges. The process can still
+/// create threads. `contacts` decides how many descriptors it may have open, because a process that
+/// serves applications must accept their connections.
 ///
 /// Call it with one thread, after the heap has entered the arena that `protection` describes.
 /// `docs/design/jail.md` gives the order of the restrictions.

@@ -24,7 +24,8 @@ struct Shelf {
 
 #[derive(Default)]
 struct Content {
-    /// Whether this size was ever requested. No spares are generated until then.
+    /// Whether [`RsaPairs::reserve`] was ever called for this size. No spares are generated until
+    /// then. Taking a pair with [`RsaPairs::pair`] does not set it.
     asked: bool,
     spares: Vec<RsaKeyPair>,
 }
@@ -47,7 +48,8 @@ impl RsaPool {
         content.spares.pop()
     }
 
-    /// A spare of `size`, if there is one.
+    /// Takes a spare of `size`, if there is one. Unlike [`Self::ask`], it does not make the pool
+    /// start keeping spares of that size.
     fn take(&self, size: RsaKeySize) -> Option<RsaKeyPair> {
         self.shelf(size)?.lock().spares.pop()
     }
@@ -73,7 +75,8 @@ impl RsaPool {
             .map(|shelf| shelf.size)
     }
 
-    /// Returns whether the pool lacks a spare of a size that has been requested.
+    /// Returns whether the pool lacks a spare of a size for which [`RsaPairs::reserve`] has been
+    /// called.
     pub fn wants_spare(&self) -> bool {
         self.wanted().is_some()
     }
