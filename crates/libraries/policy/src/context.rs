@@ -11,9 +11,11 @@ pub enum Values<'v> {
     Absent,
     /// The value of a single-valued key.
     One(Cow<'v, str>),
-    /// The values of a multivalued key, which may be any number.
+    /// The values of a multivalued key. The list may also be empty, or have a single value.
     Many(Vec<Cow<'v, str>>),
-    /// The values of several names that differ only in case, such as the tags `env` and `Env`.
+    /// The key is ambiguous. Condition keys ignore case, but the request has several names for this
+    /// key that differ only in case, such as the tags `env` and `Env`. Each entry is one of those
+    /// names with its values. `spellings.rs` decides how a statement tests them.
     Spellings(Vec<(String, Values<'v>)>),
 }
 
@@ -45,7 +47,13 @@ impl<'v> Values<'v> {
     }
 }
 
-/// The value of a condition key is unknown because a lookup failed. The request is denied.
+/// A condition key has no single known value. Either its lookup failed, or the context leaves it
+/// open, as a context for a whole [period](Context::period) does with the request's time. An
+/// ambiguous key ([`Values::Spellings`]) also yields this error at first, and the test is then
+/// repeated for each of its names.
+///
+/// If the error remains, [`decide`](crate::decide()) denies the request. Reports instead assume the
+/// most or the least permissive result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Undetermined;
 

@@ -55,7 +55,10 @@ impl ResourcePattern {
         template.into_iter().flat_map(Template::variables)
     }
 
-    /// Returns its last part, if it is a pattern for `service` and its variables resolve.
+    /// Returns the pattern's resource part, which follows the fifth colon of the ARN. Variables are
+    /// replaced with their values from `context`, and wildcards are kept. Returns `None` if the
+    /// pattern is not an ARN whose service part matches `service`, if a variable has no single
+    /// value, or if the variables make the part longer than any ARN.
     pub(crate) fn last_part(&self, service: &str, context: &dyn Context) -> Option<String> {
         let Self::Arn { heads, last } = self else {
             return None;
