@@ -109,9 +109,10 @@ pub(super) fn usable_key<'r, O: Operation>(
     Ok(key)
 }
 
-/// Returns the ID and the token (encrypted form) of the material that `key` uses unless a
-/// ciphertext names another, and notes the material for the audit record. Refuses a retired
-/// version: one below the key's `min_decryption_version`.
+/// Returns the ID and the token (encrypted form) of the material to use, and notes that material
+/// for the audit record. It is the version that the call selects, or otherwise the key's current
+/// material. Symmetric decryption does not call this function, because its ciphertext names the
+/// material. Refuses a retired version: one below the key's `min_decryption_version`.
 pub(super) fn material_in_use<'k, O: Operation>(
     request: &Authorized<'_, O>,
     key: &'k Key,

@@ -460,8 +460,8 @@ fn filter(request: &Authorized<'_, ListGrants>) -> Result<Option<GrantParty>, Fa
     }
 }
 
-/// Requires the caller to be `service`. KMS API, ListGrants: only a service may list its own
-/// grants.
+/// Requires the caller to be `service`. KMS API, ListGrants: only the service itself may filter the
+/// list by its service principal.
 fn service_itself(caller: &Caller, service: &ServicePrincipalType) -> Result<GrantParty, Failure> {
     if matches!(caller.identity, Identity::Service) && caller.arn == service.as_str() {
         return Ok(GrantParty::Service(caller.arn.clone()));

@@ -1,5 +1,6 @@
-//! Decides which changes of a key's records need approval if the key is protected. Whatever only
-//! stops the key's use, and can be undone, needs none: an incident cannot wait.
+//! Decides which changes of a key's records need approval if the key is protected. A change that
+//! only stops the use of the key and can be undone, such as disabling it, needs no approval,
+//! because the response to an incident cannot wait for approvers.
 
 mod denials;
 
@@ -42,11 +43,13 @@ fn key(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
     Ok((!sentences.is_empty()).then(|| effect(&name, version, sentences.join(" "))))
 }
 
-/// Describes what `new` takes from a key for good, now or later.
+/// Returns one sentence for each difference between `old` and `new` that needs approval, such as a
+/// scheduled deletion or the loss of key material.
 fn harms(old: &KeyRecord, new: &KeyRecord) -> Vec<String> {
     let is_scheduled = CHANGEABLE.contains(&old.state) && !CHANGEABLE.contains(&new.state);
     let is_sooner = new.deletion.is_some() && old.deletion.is_none_or(|it| Some(it) > new.deletion);
-    // Any other policy has a row, which has a guard of its own.
+    // These two kinds of policy are implied by the key's record, so a switch to them shows only
+    // here. Any other policy is written to `Table::Policies`, where `policy` examines it.
     let has_implied_policy = matches!(new.policy, PolicyKind::Default | PolicyKind::AwsManaged);
     let rules = [
         (
@@ -125,7 +128,7 @@ fn grant(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
     Ok(Some(effect(&name, version, words)))
 }
 
-/// Keeps the keys of a store from leaving a protected cluster for one that is not.
+/// Requires approval to move a custom key store from a protected HSM cluster to an unprotected one.
 fn key_store(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
     let (Some(old), Some(new)) = (
         write.stored::<KeyStoreRecord>()?,

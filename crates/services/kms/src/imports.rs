@@ -270,7 +270,7 @@ fn expiry(input: &ImportKeyMaterialRequest, now: UnixMillis) -> Result<Option<Mi
         (true, None) => return invalid(text::VALID_TO_REQUIRED),
         (false, Some(_)) => return invalid(text::VALID_TO_FORBIDDEN),
         (false, None) => return Ok(None),
-        // Recorded from AWS (CAP): the time is truncated to whole seconds.
+        // Recorded from live AWS: the time is truncated to whole seconds.
         (true, Some(DateType(time))) => UnixMillis(time.seconds().saturating_mul(1000)),
     };
     if valid_to <= now {
@@ -316,8 +316,8 @@ fn unwrap_failure(error: CallError) -> Failure {
     }
 }
 
-/// KMS API, DeleteImportedKeyMaterial. As in AWS (CAP), it succeeds if the material is already
-/// gone.
+/// KMS API, DeleteImportedKeyMaterial. As recorded from live AWS, it succeeds if the material is
+/// already gone.
 pub(super) struct DeleteImportedKeyMaterial;
 
 impl Operation for DeleteImportedKeyMaterial {
@@ -408,7 +408,8 @@ fn is_symmetric(key: &Key) -> bool {
     key.record.spec == KeySpec::SymmetricDefault
 }
 
-/// Returns the material ID for a response. AWS (CAP) shows it only for symmetric keys.
+/// Returns the material ID for a response. As recorded from live AWS, responses have it only for
+/// symmetric keys.
 fn shown_id(key: &Key, id: &MaterialId) -> Option<String> {
     is_symmetric(key).then(|| hex::encode(id))
 }

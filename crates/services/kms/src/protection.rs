@@ -85,7 +85,8 @@ fn protected_arn(key: &Key) -> String {
     }
 }
 
-/// Refuses a key that a timer would destroy, although nobody has approved that.
+/// Refuses to protect a key that is pending deletion or has expiring material. A timer would later
+/// destroy that key or material without any approval.
 fn require_lasting(key: &Key) -> Result<(), Failure> {
     let mut materials = key.record.materials.iter();
     let problem = if !CHANGEABLE.contains(&key.record.state) {

@@ -68,7 +68,8 @@ impl Audience {
         }
     }
 
-    /// Returns whether the caller receives the secret, and with it the material ID.
+    /// Returns whether the secret goes to the caller instead of an enclave. Only then do the
+    /// responses of Decrypt and GenerateDataKey include KeyMaterialId.
     pub(super) fn is_caller(&self) -> bool {
         matches!(self, Self::Caller)
     }

@@ -65,7 +65,7 @@ impl Operation for EnableKeyRotation {
     }
 
     fn condition_keys<'i>(input: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
-        // Recorded from AWS (CAP): without a period in the request, the condition key has the
+        // Recorded from live AWS: without a period in the request, the condition key has the
         // default period, even if the KMS key keeps another period.
         let asked = input.rotation_period_in_days.map(|days| days.0.to_string());
         let days = asked.unwrap_or_else(|| PERIOD_DAYS_DEFAULT.to_string());
@@ -91,7 +91,8 @@ impl Operation for EnableKeyRotation {
     }
 }
 
-/// KMS API, DisableKeyRotation. As in AWS (CAP), it succeeds for a key spec that never rotates.
+/// KMS API, DisableKeyRotation. As recorded from live AWS, it succeeds for a key spec that never
+/// rotates.
 pub(super) struct DisableKeyRotation;
 
 impl Operation for DisableKeyRotation {
@@ -130,7 +131,7 @@ async fn set_plan<O: Operation>(
     Ok(NoOutput)
 }
 
-/// Refuses a key that is not symmetric. As in AWS (CAP), the error has no message.
+/// Refuses a key that is not symmetric. As recorded from live AWS, the error has no message.
 fn require_symmetric(key: &Key) -> Result<(), Failure> {
     if key.record.spec == KeySpec::SymmetricDefault {
         return Ok(());
@@ -153,8 +154,8 @@ fn require_configurable(key: &Key, operation: &str) -> Result<(), Failure> {
     }
 }
 
-/// KMS API, GetKeyRotationStatus. As in AWS (CAP), it succeeds for every key, and reports no
-/// schedule while the key is pending deletion.
+/// KMS API, GetKeyRotationStatus. As recorded from live AWS, it succeeds for every key, and reports
+/// no schedule while the key is pending deletion.
 pub(super) struct GetKeyRotationStatus;
 
 impl Operation for GetKeyRotationStatus {

@@ -187,9 +187,11 @@ async fn create_for_cluster(
     })
 }
 
-/// Applies an update to a cluster's settings. The new cluster must be related to the current
-/// cluster, that is, share its backup history. No other store can be using it, because stores
-/// cannot be created for related clusters.
+/// Applies an update to a cluster's settings. A new cluster must be *related* to the current one:
+/// both descend from the same cluster through backups, and so have the same public key.
+///
+/// There is no need to check that another store uses the new cluster. That store's cluster would be
+/// related to this store's, and `create_for_cluster` refuses a second store for a related cluster.
 async fn update_for_cluster(
     call: &Call<'_>,
     input: &UpdateCustomKeyStoreRequest,
