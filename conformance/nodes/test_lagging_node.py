@@ -1,6 +1,7 @@
 """A client acts on the response of one node at another, which still has its lease but lacks the last change."""
 
 import contextlib
+import json
 import pathlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -127,6 +128,31 @@ def test_no_node_rejects_what_another_has_encrypted_during_a_rotation(nodes: Nod
         run_together(partial(kms.rotate_key_on_demand, KeyId=key), use_new_material)
     lagging.wait_until_ready()
     assert {lagging_kms.decrypt(CiphertextBlob=blob)["KeyId"] for blob in blobs} == {key}
+
+
+def test_no_node_rejects_a_mac_that_another_has_made_with_a_new_version(nodes: Nodes) -> None:
+    _, token = add_vault_user(nodes, "shop")
+    current, _, lagging = nodes
+    kms, lagging_kms = current.connect("kms"), lagging.connect("kms")
+    vault = hvac.Client(f"http://{current.settings['vault']['listen']}", token)
+    transit = vault.secrets.transit
+    vault.write_data("transit/keys/mac", data={"type": "hmac", "key_size": 32})
+    arguments = {"KeyId": "alias/mac", "Message": b"text", "MacAlgorithm": "HMAC_SHA_256"}
+
+    def select_second_version(params: dict[str, bytes], **_: object) -> None:
+        params["body"] = json.dumps(json.loads(params["body"]) | {"KeyVersion": 2}).encode()
+
+    for client in (kms, lagging_kms):
+        client.meta.events.register("before-call.kms", select_second_version)
+
+    def use_new_version() -> None:
+        until(lambda: transit.read_key("mac")["data"]["latest_version"], (2).__eq__)
+        refused(lagging_kms.verify_mac, NO_LEASE, Mac=kms.generate_mac(**arguments)["Mac"], **arguments)
+
+    with held_back(lagging):
+        run_together(partial(transit.rotate_key, "mac"), use_new_version)
+    lagging.wait_until_ready()
+    assert lagging_kms.verify_mac(Mac=kms.generate_mac(**arguments)["Mac"], **arguments)["MacValid"]
 
 
 def test_no_node_lacks_a_secret_version_that_another_has_described(nodes: Nodes) -> None:
