@@ -123,7 +123,7 @@ commands! {
     InitOperation UpdateOperation FinishOperation CancelOperation NewChallenge NewToken ApproveToken DeleteTokens Greet ListUsers FindObjects GetObject RevealKey
     GenerateRandom ListTokens GetPolicies GetAccess ListKeys Encrypt Decrypt Sign Verify WrapKey SetTokenSeconds AddTrustAnchor
     RemoveTrustAnchor SetMtlsEnforcement ExportKeyReplica ImportKeyReplica ExportUserReplica ImportUserReplica ClearToken SetTokenLabel ListTrustAnchors GetTokenState
-    ExposesWrappedKeys GuardLogin CountLogins FindOwned GetMode GetInheritedLabel UnlockUser NewRequest SubmitRequest
+    ExposesWrappedKeys GuardLogin CountLogins FindOwned GetMode GetInheritedLabel UnlockUser NewRequest SubmitRequest FindKeyHolder
 }
 
 /// What compares or sets passwords takes long, and is tried by other tests.

@@ -205,6 +205,7 @@ impl Hsm {
                 Ok(())
             }
             api::GetInheritedLabel::NUMBER => reply!(get_inherited_label),
+            api::FindKeyHolder::NUMBER => reply!(find_key_holder),
             api::GetAccess::NUMBER => reply!(get_access),
             api::ListKeys::NUMBER => reply!(list_keys),
             api::ExposesWrappedKeys::NUMBER => reply!(exposes_wrapped_keys),

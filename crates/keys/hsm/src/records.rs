@@ -441,19 +441,21 @@ impl Records {
         })
     }
 
-    /// Whether the users of `key` who have a signing key reach its quorum only with `user`.
+    /// Whether the users of `key` have enough votes for one of its quorums only with `user`.
     pub(crate) fn needs_vote_of(&self, key: &Object, user: u32) -> bool {
-        let voters = self.count_voters(key.sharers().chain([key.owner]));
+        let users = || key.sharers().chain([key.owner]);
+        let votes = self.count_votes(users());
         let quorums =
             [Service::KeyManagement, Service::KeyUsage].map(|service| key.quorum(service));
-        self.count_voters([user].into_iter()) > 0 && quorums.map(usize::from).contains(&voters)
+        quorums.map(usize::from).contains(&votes)
+            && self.count_votes(users().filter(|other| *other != user)) < votes
     }
 
-    /// Returns how many of `users` have a signing key. The others, such as applications, cannot vote.
-    pub(crate) fn count_voters(&self, users: impl Iterator<Item = u32>) -> usize {
-        let users = self.existing_sharers(users).into_iter();
-        let users = users.filter_map(|user| self.user(user));
-        users.filter(|user| user.mfa_key.is_some()).count()
+    /// Returns the number of different signing keys of `users`. An application has none.
+    pub(crate) fn count_votes(&self, users: impl Iterator<Item = u32>) -> usize {
+        let keys = users.filter_map(|user| self.user(user)?.mfa_key.as_ref());
+        let keys: BTreeSet<_> = keys.map(|key| key.public.spki()).collect();
+        keys.len()
     }
 
     /// Returns `sharers` without duplicates and deleted users. Deleting a user does not rewrite

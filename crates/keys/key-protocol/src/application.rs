@@ -607,6 +607,12 @@ commands! {
     120 GetMode {} -> Mode;
     /// Returns the token label of a restored cluster's original. Needs no login.
     121 GetInheritedLabel {} -> InheritedLabel;
+    /// Returns the name of another user with the caller's role who has registered a signing key, or
+    /// an empty name.
+    122 FindKeyHolder<'a> {
+        /// The key, as a DER SubjectPublicKeyInfo.
+        public: &'a [u8],
+    } -> String;
 }
 
 crate::message! {

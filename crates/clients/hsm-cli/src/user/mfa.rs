@@ -92,6 +92,14 @@ impl RegisterKey {
         let connection = session.logged_in()?;
         let key = self.key.load_or_create();
         let key = key.map_err(|error| CommandError::new(error.to_string()))?;
+        // People who share a login on this machine would otherwise share one vote without noticing.
+        let public = key.public.spki();
+        let holder = connection.call(&api::FindKeyHolder { public })?;
+        if !holder.is_empty() {
+            return Err(CommandError::new(format!(
+                "{holder} has registered this key, and a key has only one vote: name a file of your own with --key"
+            )));
+        }
         let token = connection.call(&api::NewToken {
             service: api::Service::Registration,
             key: 0,
@@ -102,7 +110,7 @@ impl RegisterKey {
         }
         let signature = sign_digest(&key.private, &sha256(&[&token.data]));
         let signature = signature.map_err(|_| ErrorCode::PublicKeyInvalid)?;
-        let user = set_own_key(connection, key.public.spki(), &signature, &self.approval)?;
+        let user = set_own_key(connection, public, &signature, &self.approval)?;
         Response::success(&Registered {
             username: &user.username,
             role: user.role.name(),

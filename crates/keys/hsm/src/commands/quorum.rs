@@ -390,6 +390,22 @@ impl Hsm {
         Ok(())
     }
 
+    pub(super) fn find_key_holder(
+        &self,
+        context: &RequestContext<'_>,
+        command: &api::FindKeyHolder<'_>,
+    ) -> Result<String, ErrorCode> {
+        let Caller::User { id, role } = context.caller else {
+            return Err(ErrorCode::UserNotLoggedIn);
+        };
+        let records = context.state.records();
+        let holder = records.users_after(0).into_iter().find(|user| {
+            let key = user.mfa_key.as_ref().map(|key| key.public.spki());
+            user.id != id && user.role == role && key == Some(command.public)
+        });
+        Ok(holder.map(|user| user.name.clone()).unwrap_or_default())
+    }
+
     pub(super) fn set_mfa_key(
         self: &Arc<Self>,
         context: &RequestContext<'_>,

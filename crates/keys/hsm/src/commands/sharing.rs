@@ -195,7 +195,7 @@ pub(super) fn resolve_sharers(
         (set.number(cka::MANAGE_QUORUM), set.number(cka::USE_QUORUM))
     {
         let users = decode_sharers(set.get(cka::SHARED_WITH).unwrap_or_default()).chain([owner]);
-        if u64::try_from(records.count_voters(users)).is_ok_and(|voters| voters < needed) {
+        if u64::try_from(records.count_votes(users)).is_ok_and(|votes| votes < needed) {
             return Err(ErrorCode::TooFewApprovers);
         }
     }

@@ -217,6 +217,7 @@ impl World {
             case(Harmless, &api::GenerateRandom { length: 32 }),
             case(Harmless, &api::GetPolicies {}),
             case(Harmless, &api::GetTokenState { user: name, admin: b"admin" }),
+            case(Harmless, &api::FindKeyHolder { public }),
             case(Harmless, &api::GetMode {}),
             case(Harmless, &api::GetInheritedLabel {}),
         ];
@@ -415,7 +416,7 @@ fn an_application_uses_a_key_and_gets_no_vote_with_its_password() {
 
 #[test]
 fn the_owner_of_a_managed_key_gets_no_key_stream_that_opens_wrapped_keys() {
-    let mut cluster = Cluster::with_users(1);
+    let mut cluster = Cluster::with_own_keys(1);
     let alice = cluster.log_in("alice");
     for (template, expected) in [
         (token_key(), Ok(())),
