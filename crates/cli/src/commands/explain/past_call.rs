@@ -41,10 +41,16 @@ pub(super) fn explain(server: &Server, id: &str) -> Result<DeniedCall, BoxError>
     let is_unexplained = recorded.is_none() && similar_request.is_none();
     Ok(DeniedCall {
         allowed: false,
-        principal: record.identity.arn.clone(),
+        principal: record
+            .hsm_detail("user")
+            .unwrap_or(&record.identity.arn)
+            .to_owned(),
         operation,
         time: iso8601(record.time),
-        source_address: record.source_address.clone(),
+        source_address: record
+            .hsm_detail("source")
+            .unwrap_or(&record.source_address)
+            .to_owned(),
         message: message.to_owned(),
         suggested_options: is_unexplained
             .then(|| suggest_options(&record, message))
