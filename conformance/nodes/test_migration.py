@@ -108,7 +108,18 @@ def test_the_backup_does_not_outlast_its_seal(nodes: Nodes, monkeypatch: pytest.
     # A clock that was ahead at the migration makes the backup look newer than any later seal.
     os.utime(node.data / BACKUP, (time.time() + 3600,) * 2)
     Server(node).add("successors", *SHARES, by="officers")
-    until((node.data / BACKUP).exists, False.__eq__)
+    assert not (node.data / BACKUP).exists()
+
+
+def test_a_sealed_server_removes_a_backup_with_another_seal(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
+    _, node = unpack(nodes, monkeypatch, "56d01280-server")
+    # This is what a server leaves that is killed just after it has replaced its seal.
+    (node.data / BACKUP).write_bytes(b"keys")
+    (node.data / DIGEST).write_bytes(hashlib.sha256(b"a former seal").digest())
+    Server(node).configure()
+    node.spawn()
+    node.reports("sealed", "sealed")
+    assert not (node.data / BACKUP).exists()
 
 
 def test_the_backup_does_not_outlast_its_seal_while_the_migration_waits(
@@ -124,7 +135,7 @@ def test_the_backup_does_not_outlast_its_seal_while_the_migration_waits(
     node.reports("migration_pending", "not been compared")
     assert (node.data / BACKUP).exists()
     node.command("domain", "rotate")
-    until((node.data / BACKUP).exists, False.__eq__)
+    assert not (node.data / BACKUP).exists()
 
 
 def test_no_file_of_the_migration_keeps_keys_for_ever(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -138,10 +149,10 @@ def test_no_file_of_the_migration_keeps_keys_for_ever(nodes: Nodes, monkeypatch:
     node.start()
     until(draft.exists, False.__eq__)
     node.stop()
-    for file in (draft, node.data / BACKUP):
+    for file in (draft, node.data / BACKUP, node.data / DIGEST):
         file.write_bytes(content)
     node.command("zeroize", "--yes")
-    assert not [*node.data.glob(f"{BACKUP}*")]
+    assert not [*node.data.glob("before-migration*")]
 
 
 def test_nothing_is_served_or_migrated_without_the_backup(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,9 +9,8 @@ use strongroom_backup::LOCAL_FOLDER;
 use strongroom_backup::journal::STAGED_FILE;
 use strongroom_backup::takeover::{CATCH_UP_FILE, COPIES_FOLDER};
 use strongroom_base::Env;
-use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::domain::{SEAL_FILE, migration_backup};
 use strongroom_server::server::erasure::{self, SLOT_KEY_PREFIX, files_starting_with, is_link};
-use strongroom_server::server::migration;
 use strongroom_store::{Folder, FolderError, Kind};
 
 use crate::BoxError;
@@ -99,7 +98,7 @@ fn files_with_keys(data: &Path) -> io::Result<Vec<PathBuf>> {
         kms::FILE,
         STAGED_FILE,
         CATCH_UP_FILE,
-        migration::BACKUP_FILE,
+        migration_backup::PREFIX,
         STORE_FILE,
     ] {
         files.extend(files_starting_with(data, prefix)?);

@@ -6,6 +6,7 @@
 
 pub mod distribution;
 mod mfa_devices;
+pub mod migration_backup;
 mod service_keys;
 
 use std::io;
@@ -262,6 +263,8 @@ pub async fn open_or_make(
 
 /// Loads `hsm.seal` into an empty key process.
 pub async fn load(client: &Client, folder: &Folder) -> Result<(), DomainError> {
+    // A restore may have replaced the seal, or a kill may have interrupted `replace_seal`.
+    migration_backup::expire(folder.path());
     let seal = folder
         .read_file(SEAL_FILE, SEAL_BYTES_MAX)?
         .ok_or(DomainError::NoSeal)?;
@@ -377,7 +380,7 @@ pub async fn commit_change(
         return Ok(());
     }
     let version = change.version;
-    if let Err(error) = folder.replace_file(SEAL_FILE, &change.seal) {
+    if let Err(error) = replace_seal(folder, &change.seal) {
         core.key_process.call(&Abandon { version }).await?;
         return Err(error.into());
     }
@@ -399,6 +402,13 @@ pub async fn commit_change(
         }
     }
     Err(DomainError::NotConfirmed)
+}
+
+/// Replaces `hsm.seal`, and removes the backup in the data folder that holds the former seal.
+fn replace_seal(folder: &Folder, seal: &[u8]) -> io::Result<()> {
+    folder.replace_file(SEAL_FILE, seal)?;
+    migration_backup::expire(folder.path());
+    Ok(())
 }
 
 /// Durably writes the audit record of an operator's `operation` on the domain.

@@ -10,7 +10,7 @@ pub mod health;
 mod hsms;
 pub mod kmip_gateways;
 mod local_store;
-pub mod migration;
+mod migration;
 pub mod node;
 pub mod notices;
 pub mod notifications;

@@ -15,7 +15,7 @@ use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::command::{Abandon, AdoptSeal, GetStatus, PendingChange};
 use strongroom_store::Folder;
 
-use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, append_audit_record};
+use super::{DomainError, SEAL_BYTES_MAX, SEAL_FILE, append_audit_record, replace_seal};
 use crate::key_process::KeyProcess;
 use crate::nodes::{MemberState, Message, Nodes, SealVersion};
 use crate::unsealed::Core;
@@ -68,7 +68,7 @@ pub async fn install(core: &Core, nodes: &Nodes, folder: &Folder) -> Result<(), 
     };
     let staged = folder.read_file(&staged_name(required), SEAL_BYTES_MAX)?;
     if let Some(seal) = staged.filter(|seal| version(seal) == required) {
-        folder.replace_file(SEAL_FILE, &seal)?;
+        replace_seal(folder, &seal)?;
     }
     if load(&core.key_process, folder).await? != required {
         let text = format!("this node lacks the current {SEAL_FILE}; copy it from another node");

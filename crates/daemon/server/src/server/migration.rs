@@ -5,32 +5,28 @@
 
 pub(super) mod last_uses;
 
+use std::io;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use std::{fs, io};
 
 use strongroom_backup::NotMade;
 use strongroom_backup::schedule::Source;
-use strongroom_base::durable::{DRAFT_SUFFIX, remove_file, replace_file, replace_file_with};
-use strongroom_core::domain::SEAL_FILE;
+use strongroom_core::domain::migration_backup::{self, FILE as BACKUP_FILE};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::nodes::NodeStatus;
 use strongroom_core::restriction::{Activity, Restriction};
 use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::unsealed::Core;
-use strongroom_crypto::digest::sha256;
 use strongroom_health::Condition;
 use strongroom_store::StoreVersion;
 
 use super::Server;
 use crate::services::CATALOG;
 
-/// The backup in the data folder that precedes the migration.
-pub const BACKUP_FILE: &str = "before-migration.backup";
-/// The file that holds the SHA-256 digest of the `hsm.seal` in [`BACKUP_FILE`].
-const DIGEST_FILE: &str = "before-migration.seal-digest";
 const PAUSE: Duration = Duration::from_millis(250);
+/// How often a server that keeps the backup checks whether the upgrade is finalized.
+const FINALIZE_POLL: Duration = Duration::from_secs(2);
 const RETRY: Next = Next::Retry {
     min: Duration::from_secs(1),
     max: Duration::from_secs(30),
@@ -70,8 +66,10 @@ impl Obstacle {
             }
             Self::Uncompared => "if this lasts, resolve journal_failing",
             Self::OlderNode(_) => "stop or upgrade that node",
-            Self::Backup(_) => "the disk needs free space for a copy of the store, and 32 MiB more",
-            Self::Failed(_) => "fix that cause; the server tries again",
+            Self::Backup(error) if error.kind() == io::ErrorKind::StorageFull => {
+                "the disk needs free space for a copy of the store, and 64 MiB more"
+            }
+            Self::Backup(_) | Self::Failed(_) => "fix that cause; the server tries again",
         }
     }
 }
@@ -141,7 +139,6 @@ impl Routine for Migration {
             return Next::Stop;
         };
         let data = server.folder.path();
-        // This runs before any early return, because slots can change while the migration waits.
         let has_backup = expire_backup(&core, data);
         core.record_job(BACKUP_JOB, has_backup.as_ref().err());
         if !core.is_current() {
@@ -163,7 +160,7 @@ impl Routine for Migration {
         core.record_job(USES_JOB, stored.as_ref().err());
         match stored.and(has_backup) {
             Ok(false) => Next::Stop,
-            Ok(true) => Next::After(PAUSE),
+            Ok(true) => Next::After(FINALIZE_POLL),
             Err(_) => RETRY,
         }
     }
@@ -205,48 +202,27 @@ fn describe_wait(core: &Core) -> String {
     }
 }
 
-/// Writes [`BACKUP_FILE`]. It replaces the backup of an earlier attempt, because the earlier
-/// program may have changed the store since.
 async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
     let source = Source::unlinked(core, data.to_owned());
     let data = data.to_owned();
-    let write = move |file: &mut _| source.write(file).map_err(io::Error::other::<NotMade>);
-    let writing = strongroom_workers::spawn_blocking(move || {
-        remove_backup(&data)?;
-        let digest = seal_digest(&data)?;
-        replace_file_with(&data, BACKUP_FILE, write)?;
-        replace_file(&data, DIGEST_FILE, &digest)
-    });
-    writing.await?
+    let write = move |file: &mut _| {
+        source.write(file).map_err(|error| match error {
+            NotMade::NoRoom => io::Error::new(io::ErrorKind::StorageFull, error),
+            NotMade::Write(error) => error,
+            error => io::Error::other(error),
+        })
+    };
+    strongroom_workers::spawn_blocking(move || migration_backup::write(&data, write)).await?
 }
 
-fn seal_digest(data: &Path) -> io::Result<[u8; 32]> {
-    Ok(sha256(&[&fs::read(data.join(SEAL_FILE))?]))
-}
-
-/// Removes the backup unless it is still needed, and returns whether it remains. The backup is also
-/// removed once `hsm.seal` changes, because a slot that was removed would still open the backup.
+/// Removes the backup once the upgrade is finalized or the backup is outdated, and returns whether
+/// it remains.
 fn expire_backup(core: &Core, data: &Path) -> Result<bool, Failure> {
-    let has_present_seal = fs::read(data.join(DIGEST_FILE))
-        .is_ok_and(|saved| seal_digest(data).is_ok_and(|digest| saved == digest));
-    let is_needed = has_present_seal && core.records.version()? < StoreVersion::NEWEST;
-    if !is_needed {
-        remove_backup(data).map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?;
-    }
-    Ok(is_needed)
-}
-
-/// Removes the backup and its digest, and also the draft of a server that was killed while it wrote
-/// the backup.
-fn remove_backup(data: &Path) -> io::Result<()> {
-    let draft = format!("{BACKUP_FILE}{DRAFT_SUFFIX}");
-    for name in [DIGEST_FILE, BACKUP_FILE, &draft] {
-        if data.join(name).exists() {
-            remove_file(data, name)?;
-            tracing::info!(file = name, "removed a file of the migration");
-        }
-    }
-    Ok(())
+    let remains = match core.records.version()? < StoreVersion::NEWEST {
+        true => migration_backup::remove_if_outdated(data),
+        false => migration_backup::remove(data).map(|()| false),
+    };
+    Ok(remains.map_err(|error| Cause::File(BACKUP_FILE, error.kind()))?)
 }
 
 #[cfg(test)]
