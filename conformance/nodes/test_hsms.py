@@ -11,7 +11,7 @@ import pytest
 from botocore.exceptions import ClientError
 from cluster import PASSWORD, until
 from cryptoki import CryptokiError, Rv, Session, Template, fails
-from hsm_uses import gaps, totals
+from hsm_uses import events, gaps, totals
 from nodes import Nodes, partition
 from pkcs11 import Attribute
 from zones import ADMIN, USER, Signer, SigningKey, Zones
@@ -147,6 +147,30 @@ def test_an_approved_token_works_once(nodes: Nodes, zones: Zones) -> None:
         assert here.send(sign)["data"]["signature"]
         here.refused(sign)
         there.refused(sign)
+
+
+def test_a_request_works_once_on_any_node_and_its_approvers_are_logged(nodes: Nodes, zones: Zones) -> None:
+    follower, leader = zones.remote(nodes.followers()[0]), zones.remote(nodes.leader())
+    people, requester = ("asker", "signer"), "crypto-user asker:password"
+    for name in people:
+        leader.manage(f"user create --username {name} --role crypto-user --password password")
+        login = ["env", "CLOUDHSM_ROLE=crypto-user", f"CLOUDHSM_PIN={name}:password"]
+        leader.run(*login, str(leader.cli), "user", "register-key", "--key", f"{name}.key", "--no-passphrase")
+    make = "key generate-symmetric aes --label requested --key-length-bytes 32 --share-crypto-users signer"
+    leader.answer(f"{make} --manage-key-quorum-value 2", requester)
+    request = leader.folder / "change.request"
+    change = "key set-attribute --filter attr.label=requested --name encrypt --value true"
+    leader.answer(f"{change} --request {request}", requester)
+    for name in people:
+        leader.run(str(leader.program), "approve", str(request), "--key", f"{name}.key", "--yes")
+    follower.answer(f"{change} --approval {request}", requester)
+    assert "already used" in leader.answer(f"{change} --approval {request}", requester, status=1)
+
+    def approvers() -> list[str | None]:
+        changes = [event for node in nodes for event in events(node, "CN_MODIFY_OBJECT")]
+        return [event.get("approvers") for event in changes if event.get("label") == "requested"]
+
+    assert set(until(approvers, bool)) == {"asker,signer"}
 
 
 def test_an_hsm_whose_service_is_paused_refuses_a_deleted_user(nodes: Nodes, zones: Zones) -> None:
