@@ -1,5 +1,5 @@
-//! The keys of approvers: RSA with PKCS #1 v1.5 and SHA-256, which AWS CloudHSM prescribes for the
-//! keys of its quorums.
+//! The keys of approvers: RSA with SHA-256, which AWS CloudHSM prescribes for the keys of its
+//! quorums.
 
 use std::fmt;
 
@@ -13,7 +13,14 @@ use crate::Request;
 
 /// The only supported key size.
 pub const KEY_BITS: usize = 2048;
-const PADDING: rsa::Signature = rsa::Signature::Pkcs1(Some(Hash::Sha256));
+/// The padding of AWS's tokens, whose approvers may sign a digest without knowing its source.
+const TOKEN_PADDING: rsa::Signature = rsa::Signature::Pkcs1(Some(Hash::Sha256));
+/// The padding of requests. It differs, so that no signature of a token approves a request.
+const REQUEST_PADDING: rsa::Signature = rsa::Signature::Pss {
+    hash: Hash::Sha256,
+    mask: Hash::Sha256,
+    salt: 32,
+};
 
 /// The SHA-256 of a public key's SubjectPublicKeyInfo. It is displayed in hexadecimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -57,16 +64,25 @@ impl PublicKey {
     /// # Errors
     /// [`Unauthentic`] if it has not.
     pub fn verify(&self, request: &Request, signature: &Signature) -> Result<(), Unauthentic> {
-        self.verify_digest(&request.digest(), &signature.value)
+        self.verify_text(request.text(), &signature.value)
     }
 
-    /// Verifies a signature over a SHA-256 digest.
+    /// Verifies a signature over the stored text of a request.
+    ///
+    /// # Errors
+    /// [`Unauthentic`] if it does not match.
+    pub fn verify_text(&self, text: &str, signature: &[u8]) -> Result<(), Unauthentic> {
+        let key = read(&self.spki).map_err(|_| Unauthentic)?;
+        key.verify(REQUEST_PADDING, &sha256(&[text.as_bytes()]), signature)
+    }
+
+    /// Verifies a signature over the SHA-256 digest of a token, or over a challenge.
     ///
     /// # Errors
     /// [`Unauthentic`] if it does not match.
     pub fn verify_digest(&self, digest: &[u8; 32], signature: &[u8]) -> Result<(), Unauthentic> {
         let key = read(&self.spki).map_err(|_| Unauthentic)?;
-        key.verify(PADDING, digest, signature)
+        key.verify(TOKEN_PADDING, digest, signature)
     }
 }
 
@@ -87,20 +103,28 @@ impl Signature {
     pub fn new(key: &PrivateKey, request: &Request) -> Result<Self, InvalidPublicKey> {
         Ok(Self {
             key: PublicKey::from_spki(&key.public_spki())?.fingerprint(),
-            value: sign_digest(key, &request.digest())?,
+            value: sign(key, REQUEST_PADDING, &request.digest())?,
         })
     }
 }
 
-/// Signs a SHA-256 digest. The caller must have computed it, or it could be that of any request.
+/// Signs the SHA-256 digest of a token. The caller must have computed it, or it could be that of any token.
 ///
 /// # Errors
 /// [`InvalidPublicKey`] unless the key has [`KEY_BITS`] bits.
 pub fn sign_digest(key: &PrivateKey, digest: &[u8; 32]) -> Result<Vec<u8>, InvalidPublicKey> {
+    sign(key, TOKEN_PADDING, digest)
+}
+
+fn sign(
+    key: &PrivateKey,
+    padding: rsa::Signature,
+    digest: &[u8; 32],
+) -> Result<Vec<u8>, InvalidPublicKey> {
     if key.bits() != KEY_BITS {
         return Err(InvalidPublicKey);
     }
-    key.sign(PADDING, digest).map_err(|_| InvalidPublicKey)
+    key.sign(padding, digest).map_err(|_| InvalidPublicKey)
 }
 
 fn read(spki: &[u8]) -> Result<rsa::PublicKey, InvalidPublicKey> {

@@ -94,6 +94,13 @@ fn a_signature_survives_the_file_and_fits_only_its_request() {
     assert_eq!(signature.key, public.fingerprint());
     assert!(public.verify(&request("records"), signature).is_ok());
     assert!(public.verify(&request("record"), signature).is_err());
+
+    // An approver of a token signs whichever digest its file has.
+    let blind = Signature {
+        key: signature.key,
+        value: sign_digest(&private, &file.request.digest()).unwrap(),
+    };
+    assert!(public.verify(&file.request, &blind).is_err());
 }
 
 proptest! {

@@ -28,7 +28,11 @@ pub fn approver(name: &str) -> ApproverRecord {
 
 /// Returns the signature of `text` by one of the people.
 pub fn signature(name: &str, text: &str) -> Vec<u8> {
-    let padding = Signature::Pkcs1(Some(Hash::Sha256));
+    let padding = Signature::Pss {
+        hash: Hash::Sha256,
+        mask: Hash::Sha256,
+        salt: 32,
+    };
     let signed = key_of(name).sign(padding, &sha256(&[text.as_bytes()]));
     signed.unwrap()
 }

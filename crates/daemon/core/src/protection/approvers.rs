@@ -139,10 +139,9 @@ pub(super) fn signer<'r>(
     text: &str,
     signature: &[u8],
 ) -> Option<&'r str> {
-    let digest = sha256(&[text.as_bytes()]);
     let has_signed = |approver: &&ApproverRecord| {
         let key = PublicKey::from_spki(&approver.public_key);
-        key.is_ok_and(|key| key.verify_digest(&digest, signature).is_ok())
+        key.is_ok_and(|key| key.verify_text(text, signature).is_ok())
     };
     let signer = record.approvers.iter().find(has_signed)?;
     Some(&signer.name)
