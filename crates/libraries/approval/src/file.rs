@@ -25,15 +25,21 @@ pub struct RequestFile {
 }
 
 impl RequestFile {
-    /// Reads a file, whose lines may end with CR LF.
+    /// Reads a file. Mail programs may have added empty lines before it, and white space after
+    /// its lines.
     ///
     /// # Errors
     /// The errors of [`Request::parse`], and [`Error::TooManySignatures`].
     pub fn parse(file: &str) -> Result<Self, Error> {
-        let mut lines = file.lines().zip(1..);
+        let lines = file.lines().map(str::trim_end);
+        let skipped = lines.clone().take_while(|line| line.is_empty()).count();
+        let mut lines = lines.zip(1..).skip(skipped);
         let signed = lines.by_ref().take_while(|(line, _)| !line.is_empty());
         let text: String = signed.flat_map(|(line, _)| [line, "\n"]).collect();
-        let request = Request::parse(&text)?;
+        let request = Request::parse(&text).map_err(|error| match error {
+            Error::Malformed(number) => Error::Malformed(number + skipped),
+            other => other,
+        })?;
         let signatures = lines
             .filter(|(line, _)| !line.is_empty())
             .map(|(line, number)| parse_signature(line).ok_or(Error::Malformed(number)));

@@ -19,7 +19,9 @@ pub enum Error {
     #[error("this is not a request for approval")]
     NotARequest,
     /// The line with this number, counted from 1, is malformed or missing.
-    #[error("line {0} of the request is malformed or missing; ask for a new copy")]
+    #[error(
+        "line {0} of the request is malformed or missing; ask for a new copy, sent as an attachment"
+    )]
     Malformed(usize),
     /// The text exceeds [`TEXT_BYTES_MAX`].
     #[error("the request is longer than {TEXT_BYTES_MAX} bytes")]

@@ -64,6 +64,14 @@ fn malformed_texts_are_refused_with_their_line() {
 }
 
 #[test]
+fn white_space_around_the_lines_of_a_file_is_ignored() {
+    let mailed = format!("\n \n{}", TEXT.replace('\n', " \t\r\n"));
+    assert_eq!(RequestFile::parse(&mailed), Ok(request("records").into()));
+    let wrapped = mailed.replace("Key label", "Key\nlabel");
+    assert_eq!(RequestFile::parse(&wrapped), Err(Error::Malformed(4)));
+}
+
+#[test]
 fn a_request_lasts_one_day() {
     let before = |hours: i64| UnixMillis(EXPIRES.0 - hours * 3_600_000);
     for (now, expected) in [

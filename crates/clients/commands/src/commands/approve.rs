@@ -1,6 +1,7 @@
 //! `strongroom approve`: shows a request, and signs it with the approver's key. Each kind of
 //! request is a [`Pending`], so that all of them are shown, confirmed and signed in the same way.
 
+mod lock;
 mod request_file;
 mod stored_request;
 mod token_file;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use strongroom_approval::{Request, RequestFile, Signature};
 use strongroom_base::Env;
 
+use super::lock::Lock;
 use super::{Pending, changed_meanwhile, read, replace};
 use crate::BoxError;
 use crate::approver_key::ApproverKey;
@@ -27,6 +28,7 @@ impl Pending for InFile {
     }
 
     fn sign(&mut self, key: &ApproverKey) -> Result<String, BoxError> {
+        let _lock = Lock::acquire(&self.path)?;
         // Somebody else may have signed the file while this approver was reading.
         let mut file = parse(&self.path, &read(&self.path)?)?;
         if file.request != self.request {

@@ -11,6 +11,7 @@ use strongroom_approval::sign_digest;
 use strongroom_base::{Env, FileFault};
 use strongroom_crypto::digest::sha256;
 
+use super::lock::Lock;
 use super::{Pending, changed_meanwhile, read, replace};
 use crate::approver_key::ApproverKey;
 use crate::{BoxError, input};
@@ -54,6 +55,7 @@ impl Pending for TokenFile {
     }
 
     fn sign(&mut self, key: &ApproverKey) -> Result<String, BoxError> {
+        let _lock = Lock::acquire(&self.path)?;
         // Somebody else may have signed the file while this approver was reading.
         let (mut file, data) = parse(&self.path, &read(&self.path)?)?;
         if sha256(&[&data]) != self.digest {
