@@ -102,9 +102,7 @@ impl SetAttribute {
         )?;
         Response::message("Attribute set successfully")
     }
-}
 
-impl SetAttribute {
     /// Only admins set this attribute, and they select keys by reference.
     fn set_trusted(&self, connection: &Connection) -> CommandResult {
         let is_trusted = match self.value.as_slice() {
