@@ -151,8 +151,9 @@ def test_an_approver_signs_only_a_sound_request_with_the_right_passphrase(clinic
 def test_admins_approve_a_new_signing_key_and_a_request_changes_nothing(clinic: Clinic) -> None:
     clinic.create_key("guarded")
     clinic.do("bob", "cloudhsm user register-key")
-    borrowed = clinic.do("app", "cloudhsm user register-key --key bob/strongroom/approver.key", status=1)
-    assert "bob has registered this key" in borrowed
+    borrow = "cloudhsm user register-key --key bob/strongroom/approver.key --request borrowed.request"
+    borrowed = clinic.do("app", borrow, status=1)
+    assert "Another user has registered this key" in borrowed
     register = "cloudhsm user register-key --no-passphrase"
     assert "two admins" in clinic.do("app", register, status=1)
     clinic.do("app", f"{register} --request key.request")

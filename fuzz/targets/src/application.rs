@@ -122,8 +122,8 @@ commands! {
     SetAttributes GenerateKey GenerateKeyPair UnwrapKey DeriveKey EncapsulateKey DecapsulateKey ShareKey UnshareKey SetTrusted
     InitOperation UpdateOperation FinishOperation CancelOperation NewChallenge NewToken ApproveToken DeleteTokens Greet ListUsers FindObjects GetObject RevealKey
     GenerateRandom ListTokens GetPolicies GetAccess ListKeys Encrypt Decrypt Sign Verify WrapKey SetTokenSeconds AddTrustAnchor
-    RemoveTrustAnchor SetMtlsEnforcement ExportKeyReplica ImportKeyReplica ExportUserReplica ImportUserReplica ClearToken SetTokenLabel ListTrustAnchors GetTokenState
-    ExposesWrappedKeys GuardLogin CountLogins FindOwned GetMode GetInheritedLabel UnlockUser NewRequest SubmitRequest FindKeyHolder
+    RemoveTrustAnchor SetMtlsEnforcement ExportKeyReplica ExportKeyReplicaTo ImportKeyReplica ExportUserReplica ImportUserReplica ClearToken SetTokenLabel ListTrustAnchors GetTokenState
+    ExposesWrappedKeys GuardLogin CountLogins FindOwned GetMode GetInheritedLabel UnlockUser NewRequest SubmitRequest
 }
 
 /// What compares or sets passwords takes long, and is tried by other tests.

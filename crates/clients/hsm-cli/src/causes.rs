@@ -74,7 +74,7 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "The cluster has 1,024 users, or the HSM is out of memory: delete users or keys"
         }
         (api::DeleteUser::NUMBER, ErrorCode::ActionProhibited) => {
-            "The user still owns keys or other objects: delete them first"
+            "The user still owns keys or other objects: to keep them, give the account to a successor with user change-password and a new signing key, which two admins approve if a key has a quorum; otherwise delete them first"
         }
         (
             api::DeleteUser::NUMBER
@@ -210,8 +210,11 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         (api::InitOperation::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
             "The key needs encrypt=true to encrypt, and decrypt=true to decrypt"
         }
-        (api::ExportKeyReplica::NUMBER, ErrorCode::ActionProhibited) => {
-            "Session keys cannot be replicated, and keys with a quorum only by their owner"
+        (
+            api::ExportKeyReplica::NUMBER | api::ExportKeyReplicaTo::NUMBER,
+            ErrorCode::ActionProhibited,
+        ) => {
+            "Session keys cannot be replicated, and keys with a quorum only by their owner, with --approval"
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::ActionProhibited) => {
             "The key already exists in the destination cluster"

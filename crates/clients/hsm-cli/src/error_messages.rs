@@ -111,6 +111,18 @@ fn text(code: ErrorCode) -> &'static str {
         ErrorCode::MfaRequired => {
             "This user requires MFA: use login … mfa-token-sign --token FILE in the shell"
         }
+        ErrorCode::TooFewAdmins => {
+            "This key needs a cluster in which two admins have different signing keys: add admins with user create --role admin, and have each run user register-key"
+        }
+        ErrorCode::ApproversDiffer => {
+            "The key's users and all admins must have the same signing keys in both clusters, and the quorum value of user must be the same: replicate or register them in the destination, or create it from a newer backup, and then get a new approval"
+        }
+        ErrorCode::SigningKeyInUse => {
+            "Another user has registered this key, and a key has only one vote: register a key of your own, such as with user register-key --key FILE"
+        }
+        ErrorCode::KeyNameInUse => {
+            "A user would have two keys with this label or ID, of which one has a quorum: choose another label and ID"
+        }
         ErrorCode::TooFewApprovers => {
             "Too few users can approve: each must first run user register-key"
         }

@@ -75,13 +75,19 @@ impl Clusters {
 impl ReplicateKey {
     pub(super) fn run(&self, session: &mut Session) -> CommandResult {
         let key = self.filter.find_handle(self.clusters.source(session)?)?;
-        if self.approval.is_given() {
+        let replica = if self.approval.is_given() {
             self.check_destination(session, key)?;
-        }
-        let source = self.clusters.source(session)?;
-        let replica = self
-            .approval
-            .call_as_owner(source, key, &api::ExportKeyReplica { key })?;
+            // The option may be a name from this client's configuration, which approvers do not know.
+            let cluster_id = self.clusters.destination(session)?.greeting.label.clone();
+            let destination = cluster_id.as_bytes();
+            let export = api::ExportKeyReplicaTo { key, destination };
+            self.approval
+                .call_as_owner(self.clusters.source(session)?, key, &export)?
+        } else {
+            let export = api::ExportKeyReplica { key };
+            self.approval
+                .call_as_owner(self.clusters.source(session)?, key, &export)?
+        };
         let destination = self.clusters.destination(session)?;
         let imported = destination.call(&api::ImportKeyReplica {
             sealed: &replica.sealed,

@@ -205,7 +205,6 @@ impl Hsm {
                 Ok(())
             }
             api::GetInheritedLabel::NUMBER => reply!(get_inherited_label),
-            api::FindKeyHolder::NUMBER => reply!(find_key_holder),
             api::GetAccess::NUMBER => reply!(get_access),
             api::ListKeys::NUMBER => reply!(list_keys),
             api::ExposesWrappedKeys::NUMBER => reply!(exposes_wrapped_keys),
@@ -302,7 +301,12 @@ impl Hsm {
             api::SetTrusted::NUMBER => self.set_trusted(context, pending, &read(request)?),
             api::WrapKey::NUMBER => self.wrap_key(context, pending, &read(request)?),
             api::ExportKeyReplica::NUMBER => {
-                self.export_key_replica(context, pending, &read(request)?)
+                let api::ExportKeyReplica { key } = read(request)?;
+                self.export_key_replica(context, pending, key, None)
+            }
+            api::ExportKeyReplicaTo::NUMBER => {
+                let api::ExportKeyReplicaTo { key, destination } = read(request)?;
+                self.export_key_replica(context, pending, key, Some(destination))
             }
             api::ImportKeyReplica::NUMBER => {
                 self.import_key_replica(context, pending, &read(request)?)

@@ -197,12 +197,21 @@ pub(crate) fn exposes_wrapped_keys(key: &Object) -> bool {
         || key.flag(cka::UNWRAP) && !locks::is_protective(template)
 }
 
+/// Whether `key` exposes the keys that are wrapped under it, or its owner can make it do so.
+pub(crate) fn may_expose_wrapped_keys(key: &Object) -> bool {
+    exposes_wrapped_keys(key) || can_enable_decryption(key)
+}
+
+fn can_enable_decryption(key: &Object) -> bool {
+    key.flag(cka::MODIFIABLE) && !key.is_locked(cka::DECRYPT)
+}
+
 /// Whether `caller` is entitled to the plaintext of the keys that are wrapped under `key`.
 fn can_decrypt(caller: Caller, key: &Object) -> bool {
     if key.flag(cka::DECRYPT) || key.flag(cka::UNWRAP) && !key.has_template(cka::UNWRAP_TEMPLATE) {
         return true;
     }
-    let can_enable = key.flag(cka::MODIFIABLE) && !key.is_locked(cka::DECRYPT);
+    let can_enable = can_enable_decryption(key);
     let can_export = key.flag(cka::EXTRACTABLE) && !key.flag(cka::WRAP_WITH_TRUSTED);
     // A quorum keeps the owner from both, and nobody would approve the calls that replace them.
     is_owner(caller, key) && (can_enable || can_export) && !key.has_management_quorum_only()

@@ -88,6 +88,13 @@ impl Policies {
         needed
     }
 
+    /// Returns the highest quorum that `new` raises, or 0.
+    pub(crate) fn highest_raised(&self, new: &Self) -> u8 {
+        let services = [Service::User, Service::Quorum, Service::Cluster].into_iter();
+        let raised = services.filter(|service| new.needed(*service) > self.needed(*service));
+        raised.map(|service| new.needed(service)).max().unwrap_or(0)
+    }
+
     /// Whether a token lasts longer under `new`, which weakens every quorum.
     pub(crate) fn extends_tokens(&self, new: &Self) -> bool {
         new.lifetimes.generated > self.lifetimes.generated

@@ -151,7 +151,7 @@ impl Tokens {
         Ok(())
     }
 
-    /// Removes and returns a token that has `needed` valid approvals.
+    /// Removes and returns a token whose approvers have `needed` votes.
     ///
     /// # Errors
     /// [`ErrorCode::QuorumRequired`] without any approval, and [`ErrorCode::QuorumNotMet`] with too
@@ -161,17 +161,14 @@ impl Tokens {
         (service, key): (Service, u64),
         needed: u8,
         now: Instant,
-        still_approves: impl Fn(u32) -> bool,
+        count_votes: impl Fn(&[u32]) -> usize,
     ) -> Result<Token, ErrorCode> {
         let mut tokens = self.all();
         tokens.retain(|token| token.seconds_left(now).is_some());
         for token in tokens.iter_mut().filter(|token| token.covers(service, key)) {
             token.required = needed;
         }
-        let approvals = |token: &Token| {
-            let approvers = token.approvers.iter();
-            approvers.filter(|user| still_approves(**user)).count()
-        };
+        let approvals = |token: &Token| count_votes(&token.approvers);
         let matching = || tokens.iter().filter(|token| token.covers(service, key));
         let most = matching().map(approvals).max().unwrap_or(0);
         if most == 0 {

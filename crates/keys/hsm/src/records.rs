@@ -1,5 +1,7 @@
 //! The committed records of a cluster. Each is stored sealed, under an id that encodes its kind.
 
+mod quorums;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -7,14 +9,13 @@ use strongroom_base::Random;
 use strongroom_crypto::Unauthentic;
 use strongroom_crypto::hmac::HmacSha256;
 use strongroom_key_process::arena::Heap;
-use strongroom_key_protocol::application::{Role, Service};
+use strongroom_key_protocol::application::Role;
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
-use strongroom_key_protocol::error::ErrorCode;
 
 use crate::memory::has_room_for_objects;
 use crate::objects::index::Index;
 use crate::objects::{Object, is_key};
-use crate::policies::{OVERRIDE_QUORUM_MIN, Policies};
+use crate::policies::Policies;
 use crate::sealing::{IDENTITY_LENGTH, SealingKey};
 use crate::trust_anchors::TrustAnchors;
 use crate::used_requests::UsedRequests;
@@ -260,121 +261,6 @@ impl Records {
         &self.used_requests
     }
 
-    /// Returns the number of admins who have a key to approve with.
-    pub(crate) fn approvers(&self) -> usize {
-        self.approvers_except(0)
-    }
-
-    fn approvers_except(&self, except: u32) -> usize {
-        let users = self.users.values();
-        let admins = users.filter(|user| user.role == Role::Admin && user.id != except);
-        admins.filter(|user| user.mfa_key.is_some()).count()
-    }
-
-    /// Whether any key has a quorum.
-    pub(crate) fn has_quorum_key(&self) -> bool {
-        self.objects.values().any(|key| key.is_quorum_key())
-    }
-
-    /// Returns the fewest admins who must approve a command that endangers every key.
-    pub(crate) fn needed_for_all_keys(&self) -> u8 {
-        match self.has_quorum_key() {
-            true => OVERRIDE_QUORUM_MIN,
-            false => 0,
-        }
-    }
-
-    /// Returns the approvals needed to change or delete another user, given by its id if it has
-    /// one. A user's signing key is a vote in the quorums of the keys that it uses.
-    pub(crate) fn needed_for_user(&self, user: Option<u32>) -> u8 {
-        let mut keys = self.objects.values();
-        match user.is_some_and(|user| keys.any(|key| key.is_quorum_key() && key.is_used_by(user))) {
-            true => self.policies.needed_to_override(),
-            false => self.policies.needed(Service::User),
-        }
-    }
-
-    /// Returns the fewest admins who must approve the addition or removal of an admin's vote, for
-    /// the sake of the keys that have a quorum. Keys count only once enough admins can approve,
-    /// because a cluster could otherwise never get there.
-    pub(crate) fn needed_for_votes(&self) -> u8 {
-        match self.approvers() >= OVERRIDE_QUORUM_MIN.into() {
-            true => self.needed_for_all_keys(),
-            false => 0,
-        }
-    }
-
-    /// Returns the approvals needed to choose the credentials of another admin, which are a vote in
-    /// every quorum of admins.
-    pub(crate) fn needed_for_admin(&self) -> u8 {
-        self.policies.most_needed().max(self.needed_for_votes())
-    }
-
-    /// Returns the approvals needed to choose the credentials of another user, who has this role
-    /// and, unless it is new, this id.
-    pub(crate) fn needed_for_credentials(&self, role: Role, user: Option<u32>) -> u8 {
-        match role {
-            Role::Admin => self.needed_for_admin(),
-            Role::CryptoUser => self.needed_for_user(user),
-        }
-    }
-
-    /// Returns the approvals needed to delete another user, or its signing key.
-    pub(crate) fn needed_for_removal(&self, role: Role, user: Option<u32>) -> u8 {
-        match role {
-            Role::Admin => self.needed_for_user(None).max(self.needed_for_votes()),
-            Role::CryptoUser => self.needed_for_user(user),
-        }
-    }
-
-    /// Returns the approvals that `user` needs to change its own signing key. A password alone must
-    /// not yield a vote in the quorum of a key: an admin chose it, or an application stores it.
-    pub(crate) fn needed_for_own_key(&self, user: &User) -> u8 {
-        let can_admins_approve = self.needed_for_votes() > 0;
-        // The users of other keys may register after the key's creation, so they must not depend on
-        // admins who cannot approve.
-        let is_guarded = |key: &Arc<Object>| {
-            key.is_quorum_key()
-                && key.is_used_by(user.id)
-                && (can_admins_approve || key.has_management_quorum_only())
-        };
-        match user.role {
-            Role::Admin if can_admins_approve => self.needed_for_admin(),
-            Role::CryptoUser if self.objects.values().any(is_guarded) => {
-                self.policies.needed_to_override()
-            }
-            Role::Admin | Role::CryptoUser => 0,
-        }
-    }
-
-    /// Returns the approvals needed to replace the policies with `new`.
-    pub(crate) fn needed_to_adopt(&self, new: &Policies) -> u8 {
-        let needed = self.policies.needed_to_adopt(new);
-        match self.policies.extends_tokens(new) {
-            true => needed.max(self.needed_for_all_keys()),
-            false => needed,
-        }
-    }
-
-    /// Returns the approvals needed to zeroize an HSM, which may be the last one that has the keys.
-    pub(crate) fn needed_for_zeroization(&self) -> u8 {
-        let needed = self.policies.needed(Service::Cluster);
-        needed.max(self.needed_for_all_keys())
-    }
-
-    /// Checks that every quorum of admins stays reachable without `user` as an approver.
-    ///
-    /// # Errors
-    /// [`ErrorCode::TooFewApprovers`] if one does not.
-    pub(crate) fn check_approvers_without(&self, user: &User) -> Result<(), ErrorCode> {
-        let is_approver = user.role == Role::Admin && user.mfa_key.is_some();
-        let remaining = self.approvers_except(user.id);
-        if is_approver && remaining < self.needed_for_admin().into() {
-            return Err(ErrorCode::TooFewApprovers);
-        }
-        Ok(())
-    }
-
     /// Returns the users with an index above `after`, in order.
     pub(crate) fn users_after(&self, after: u32) -> Vec<&Arc<User>> {
         let users = self.users.values();
@@ -428,34 +314,6 @@ impl Records {
         let is_needed = |user| self.owns_objects(user) || self.completes_key_quorum(user);
         let mut users = self.users.values();
         id & USER != 0 && users.any(|user| user_record(user.index) == id && is_needed(user.id))
-    }
-
-    /// Whether a key that is shared with `user` can reach its quorum only with that user.
-    pub(crate) fn completes_key_quorum(&self, user: u32) -> bool {
-        let mut shared = self.objects.values().filter(|key| key.is_shared_with(user));
-        shared.any(|key| {
-            let users = 1 + self.existing_sharers(key.sharers()).len();
-            let quorums =
-                [Service::KeyManagement, Service::KeyUsage].map(|service| key.quorum(service));
-            quorums.map(usize::from).contains(&users) || self.needs_vote_of(key, user)
-        })
-    }
-
-    /// Whether the users of `key` have enough votes for one of its quorums only with `user`.
-    pub(crate) fn needs_vote_of(&self, key: &Object, user: u32) -> bool {
-        let users = || key.sharers().chain([key.owner]);
-        let votes = self.count_votes(users());
-        let quorums =
-            [Service::KeyManagement, Service::KeyUsage].map(|service| key.quorum(service));
-        quorums.map(usize::from).contains(&votes)
-            && self.count_votes(users().filter(|other| *other != user)) < votes
-    }
-
-    /// Returns the number of different signing keys of `users`. An application has none.
-    pub(crate) fn count_votes(&self, users: impl Iterator<Item = u32>) -> usize {
-        let keys = users.filter_map(|user| self.user(user)?.mfa_key.as_ref());
-        let keys: BTreeSet<_> = keys.map(|key| key.public.spki()).collect();
-        keys.len()
     }
 
     /// Returns `sharers` without duplicates and deleted users. Deleting a user does not rewrite

@@ -64,7 +64,7 @@ pub fn is_retryable(command: u8) -> bool {
 
 /// Whether a command creates, modifies or uses keys.
 pub fn is_key_command(command: u8) -> bool {
-    matches!(command, 16..=32 | 80..=111)
+    matches!(command, 16..=32 | 36 | 80..=111)
 }
 
 crate::numbers! {
@@ -359,13 +359,14 @@ commands! {
         key: u64,
     } -> Data;
     /// Seals a key for a cloned cluster, which has the same root key. Its owner and admins only.
+    /// A key with a quorum needs [`ExportKeyReplicaTo`].
     30 ExportKeyReplica {
         /// The key.
         key: u64,
     } -> Replica;
     /// Imports a key replica, with the same owner and sharers.
     31 ImportKeyReplica<'a> {
-        /// The reply to [`ExportKeyReplica`] from the other cluster.
+        /// The reply to [`ExportKeyReplica`] or [`ExportKeyReplicaTo`] from the other cluster.
         sealed: &'a [u8],
     } -> Object;
     /// Starts a multi-part operation, for data longer than [`DATA_LENGTH_MAX`].
@@ -398,6 +399,13 @@ commands! {
         /// The operation.
         operation: u32,
     } -> ();
+    /// Like [`ExportKeyReplica`], but only one cluster can import the replica.
+    36 ExportKeyReplicaTo<'a> {
+        /// The key.
+        key: u64,
+        /// The ID of that cluster.
+        destination: &'a [u8],
+    } -> Replica;
     /// Generates a random challenge for [`SetMfaKey`].
     40 NewChallenge {} -> Challenge;
     /// Generates a quorum token, which users approve by signing its SHA-256. It is valid until it
@@ -607,12 +615,6 @@ commands! {
     120 GetMode {} -> Mode;
     /// Returns the token label of a restored cluster's original. Needs no login.
     121 GetInheritedLabel {} -> InheritedLabel;
-    /// Returns the name of another user with the caller's role who has registered a signing key, or
-    /// an empty name.
-    122 FindKeyHolder<'a> {
-        /// The key, as a DER SubjectPublicKeyInfo.
-        public: &'a [u8],
-    } -> String;
 }
 
 crate::message! {

@@ -120,6 +120,14 @@ crate::numbers! {
         MfaRequired = 0x8004,
         /// The change would leave too few approvers to reach a quorum.
         TooFewApprovers = 0x8005,
+        /// The key needs a cluster in which two admins have different signing keys.
+        TooFewAdmins = 0x8006,
+        /// Other people could approve changes of a replicated key here than in its source.
+        ApproversDiffer = 0x8007,
+        /// Another user with the same role has registered the signing key.
+        SigningKeyInUse = 0x8008,
+        /// A user of a key with a quorum would have a second key with its label or ID.
+        KeyNameInUse = 0x8009,
     }
 }
 

@@ -10,7 +10,7 @@ mod request;
 
 pub use file::{FILE_BYTES_MAX, RequestFile, SIGNATURES_MAX};
 pub use key::{Fingerprint, KEY_BITS, PublicKey, Signature, sign_digest};
-pub use request::{FIRST_LINE, Field, LIFETIME, Nonce, Request, TEXT_BYTES_MAX};
+pub use request::{FIRST_LINE, Field, LIFETIME, Nonce, Request, TEXT_BYTES_MAX, escape};
 
 /// The reason that a request cannot be composed, read or used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -141,7 +141,7 @@ impl Request {
 
 /// Escapes `value` so that different values have different results. Only single spaces between
 /// other characters remain, because a long run would push text out of sight, and editors trim lines.
-fn escape(value: &str) -> String {
+pub fn escape(value: &str) -> String {
     if value.is_empty() {
         return "\\(empty)".to_owned();
     }

@@ -92,19 +92,12 @@ impl RegisterKey {
         let connection = session.logged_in()?;
         let key = self.key.load_or_create();
         let key = key.map_err(|error| CommandError::new(error.to_string()))?;
-        // People who share a login on this machine would otherwise share one vote without noticing.
         let public = key.public.spki();
-        let holder = connection.call(&api::FindKeyHolder { public })?;
-        if !holder.is_empty() {
-            return Err(CommandError::new(format!(
-                "{holder} has registered this key, and a key has only one vote: name a file of your own with --key"
-            )));
-        }
         let token = connection.call(&api::NewToken {
             service: api::Service::Registration,
             key: 0,
         })?;
-        // Every request for approval is longer, so no HSM can have one signed unseen.
+        // Anything else is no token, and must not be signed unseen.
         if token.data.len() != api::TOKEN_LENGTH {
             return Err(ErrorCode::GeneralError.into());
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use strongroom_approval::escape;
 use strongroom_key_protocol::application::{self as api, Command, REQUEST_LENGTH_MAX};
 use strongroom_key_protocol::control::EventDetails;
 
@@ -56,7 +57,8 @@ impl RequestContext<'_> {
         let executed = match self.describe(self.frame.command, self.frame.body) {
             Ok(description) => {
                 let fields = description.fields.iter();
-                words::in_one_line(fields.map(|(name, value)| (*name, value.as_str())))
+                let fields: Vec<_> = fields.map(|(name, value)| (*name, escape(value))).collect();
+                words::in_one_line(fields.iter().map(|(name, value)| (*name, value.as_str())))
             }
             Err(_) => {
                 let mut commands = api::TABLE.iter();

@@ -11,6 +11,7 @@ use strongroom_key_protocol::frame::RequestFrame;
 use strongroom_key_protocol::wire::{Field, decode};
 
 use super::RequestContext;
+use super::sharing::check_names;
 use crate::changes::{AuditEvent, Change, CommitError, Edit};
 use crate::hsm::Hsm;
 use crate::jobs::{Job, PendingReply, Worker};
@@ -196,6 +197,7 @@ impl Hsm {
             self.budget.check_for_object()?;
         }
         let records = context.state.records();
+        check_names(&changed, Some(base.as_ref()), &records)?;
         let edits = vec![Edit::replace(&records, base, Some(changed))];
         drop(records);
         self.commit(context, pending, edits, event, reply);
@@ -228,6 +230,9 @@ impl Hsm {
             if context.state.records().object_count() + token_objects.len() > OBJECTS_MAX {
                 return Err(ErrorCode::DeviceMemory);
             }
+        }
+        for object in &token_objects {
+            check_names(object, None, &context.state.records())?;
         }
         let application = context.application;
         application.during(context.epoch, || application.add_objects(&session_objects))?;

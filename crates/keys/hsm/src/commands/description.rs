@@ -177,7 +177,12 @@ impl RequestContext<'_> {
         }
         let key = PublicKey::from_spki(command.public).map_err(|_| ErrorCode::PublicKeyInvalid)?;
         out.operation("register a signing key, whose holder then approves as this user");
-        self.name_user(out, command.role, command.name)?;
+        let user = self.name_user(out, command.role, command.name)?;
+        let records = self.state.records();
+        records.check_own_vote(
+            records.user(user).ok_or(ErrorCode::ArgumentsBad)?,
+            key.spki(),
+        )?;
         out.add("Signing key", key.fingerprint().to_string());
         out.add(
             "Logins need this key",
@@ -243,7 +248,7 @@ impl RequestContext<'_> {
         let fingerprint = |der: &[u8]| format!("SHA-256 {}", hex::encode(&sha256(&[der])));
         require_admin(self)?;
         let records = self.state.records();
-        let mut needed = records.policies().needed(Service::Cluster);
+        let mut needed = records.needed_for_mtls();
         match out.command {
             api::AddTrustAnchor::NUMBER => {
                 let api::AddTrustAnchor { certificate } = read(body)?;
@@ -268,7 +273,7 @@ impl RequestContext<'_> {
             _ => {
                 let api::Zeroize {} = read(body)?;
                 out.operation(
-                    "zeroize one HSM; after the last, only a backup has the cluster's keys",
+                    "zeroize one HSM, and after the last only a backup has the cluster's keys",
                 );
                 needed = records.needed_for_zeroization();
             }

@@ -79,6 +79,10 @@ impl Hsm {
             return Err(ErrorCode::ArgumentsBad);
         }
         let records = context.state.records();
+        // Applications find the token by its label.
+        if records.has_quorum_key() {
+            return Err(ErrorCode::QuorumRequired);
+        }
         let edits = vec![Edit::put(&records, Record::Label(label.into()))];
         drop(records);
         self.commit(

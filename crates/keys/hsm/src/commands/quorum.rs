@@ -41,21 +41,24 @@ impl Requester for RequestContext<'_> {
             return Ok(());
         }
         let object = self.object(key);
-        let approver = |user| {
+        let eligible = |users: &[u32]| -> Vec<Arc<User>> {
             let records = self.state.records();
-            let user = records.user(user)?;
-            let still_approves =
-                user.mfa_key.is_some() && self.may_approve(user, object.as_deref());
-            still_approves.then(|| user.name.clone())
+            let users = users.iter().filter_map(|user| records.user(*user));
+            let with_key = users.filter(|user| user.mfa_key.is_some());
+            with_key
+                .filter(|user| self.may_approve(user, object.as_deref()))
+                .cloned()
+                .collect()
         };
         let tokens = &self.application.tokens;
-        let token = tokens.take((service, key), needed, self.now, |user| {
-            approver(user).is_some()
+        let token = tokens.take((service, key), needed, self.now, |users| {
+            let users = eligible(users);
+            self.state
+                .records()
+                .count_votes(users.iter().map(|user| user.id))
         })?;
-        self.note_token(
-            need,
-            token.approvers.iter().filter_map(|user| approver(*user)),
-        );
+        let approvers = eligible(&token.approvers);
+        self.note_token(need, approvers.iter().map(|user| user.name.clone()));
         self.consumed.push(token);
         Ok(())
     }
@@ -295,12 +298,14 @@ impl Hsm {
             let waiting = tokens.filter(|token| token.service != Service::Registration);
             let listed = waiting.filter_map(|token| {
                 let seconds = token.seconds_left(context.now)?;
+                let approvers = token.approvers.iter().copied();
+                let votes = context.state.records().count_votes(approvers);
                 Some(api::PendingToken {
                     user: login.name.to_string(),
                     service: token.service,
                     key: token.key,
                     needed: context.needed(token, login.role).max(token.required),
-                    approvals: u8::try_from(token.approvers.len()).unwrap_or(u8::MAX),
+                    approvals: u8::try_from(votes).unwrap_or(u8::MAX),
                     seconds,
                 })
             });
@@ -328,7 +333,7 @@ impl Hsm {
         let needed = quorum_value(command.value)?;
         self.change_policies(context, pending, |records| {
             // A quorum that cannot be reached could never be changed again.
-            if usize::from(needed) > records.approvers() {
+            if usize::from(needed) > records.admin_votes() {
                 return Err(ErrorCode::TooFewApprovers);
             }
             let changed = records.policies().with(command.service, needed);
@@ -390,22 +395,6 @@ impl Hsm {
         Ok(())
     }
 
-    pub(super) fn find_key_holder(
-        &self,
-        context: &RequestContext<'_>,
-        command: &api::FindKeyHolder<'_>,
-    ) -> Result<String, ErrorCode> {
-        let Caller::User { id, role } = context.caller else {
-            return Err(ErrorCode::UserNotLoggedIn);
-        };
-        let records = context.state.records();
-        let holder = records.users_after(0).into_iter().find(|user| {
-            let key = user.mfa_key.as_ref().map(|key| key.public.spki());
-            user.id != id && user.role == role && key == Some(command.public)
-        });
-        Ok(holder.map(|user| user.name.clone()).unwrap_or_default())
-    }
-
     pub(super) fn set_mfa_key(
         self: &Arc<Self>,
         context: &RequestContext<'_>,
@@ -436,8 +425,9 @@ impl Hsm {
         };
         let records = context.state.records();
         let user = records.user(user.id).ok_or(ErrorCode::ArgumentsBad)?;
-        if mfa_key.is_none() {
-            records.check_approvers_without(user)?;
+        match &mfa_key {
+            Some(key) => records.check_own_vote(user, key.public.spki())?,
+            None => records.check_approvers_without(user)?,
         }
         let changed = Arc::new(user.with_mfa_key(mfa_key));
         let edits = vec![Edit::put(&records, Record::User(changed))];

@@ -22,6 +22,8 @@ use crate::records::{Record, Records, USERS_MAX};
 use crate::users::{User, name};
 
 const KEY: &[u8] = b"replica of a key";
+/// Followed by the ID of the only cluster that can open the replica.
+const KEY_FOR: &[u8] = b"replica of a key for ";
 pub(super) const USER: &[u8] = b"replica of a user";
 /// The opcodes in the audit log of AWS CloudHSM.
 const EXPORT: &str = "CN_EXTRACT_MASKED_OBJECT_USER";
@@ -32,9 +34,10 @@ impl Hsm {
         self: &Arc<Self>,
         context: &RequestContext<'_>,
         pending: PendingReply,
-        command: &api::ExportKeyReplica,
+        key: u64,
+        destination: Option<&[u8]>,
     ) -> Result<(), ErrorCode> {
-        let object = context.object(command.key);
+        let object = context.object(key);
         // An admin's export does not pass through `authorize`.
         context.note_use(Action::Replicate, object.as_deref());
         let object = object.filter(|object| is_key(object.class()));
@@ -47,7 +50,7 @@ impl Hsm {
         } else {
             return Err(ErrorCode::ActionProhibited);
         }
-        if object.is_session_object() {
+        if object.is_session_object() || object.is_quorum_key() && destination.is_none() {
             return Err(ErrorCode::ActionProhibited);
         }
         let sharers = context.state.records().existing_sharers(object.sharers());
@@ -56,7 +59,14 @@ impl Hsm {
         let object = object.with(&set)?;
         let handle = object.handle;
         let content = [handle.to_be_bytes().as_slice(), &object.encode()].concat();
-        let replica = self.seal_replica(context, KEY, &content);
+        let replica = match destination {
+            Some(destination) => {
+                let approvers = context.state.records().approvers_digest(&object);
+                let content = [approvers.as_slice(), &content].concat();
+                self.seal_replica(context, &[KEY_FOR, destination].concat(), &content)
+            }
+            None => self.seal_replica(context, KEY, &content),
+        };
         self.commit(
             context,
             pending,
@@ -74,7 +84,17 @@ impl Hsm {
         command: &api::ImportKeyReplica<'_>,
     ) -> Result<(), ErrorCode> {
         let caller = context.user_id()?;
-        let content = self.open_replica(context, KEY, command.sealed)?;
+        let for_this_cluster = [KEY_FOR, context.state.label.as_bytes()].concat();
+        let (approvers, content) =
+            match self.open_replica(context, &for_this_cluster, command.sealed) {
+                Ok(content) => {
+                    let (approvers, rest) = content
+                        .split_first_chunk::<32>()
+                        .ok_or(ErrorCode::DataInvalid)?;
+                    (Some(*approvers), rest.to_vec())
+                }
+                Err(_) => (None, self.open_replica(context, KEY, command.sealed)?),
+            };
         let (handle, object) = content.split_first_chunk().ok_or(ErrorCode::DataInvalid)?;
         let object = Object::decode(u64::from_be_bytes(*handle), object);
         let object = object.map_err(|Malformed| ErrorCode::DataInvalid)?;
@@ -82,6 +102,7 @@ impl Hsm {
             return Err(ErrorCode::KeyHandleInvalid);
         }
         check_users(&object, &context.state.records())?;
+        check_approvers(&object, approvers, &context.state.records())?;
         let mut set = AttributeSet::from_attributes(object.attributes());
         if !context.is_admin() {
             locks::drop_trust(&mut set);
@@ -198,5 +219,23 @@ fn check_users(object: &Object, records: &Records) -> Result<(), ErrorCode> {
     match exists(object.owner) && object.sharers().all(exists) {
         true => Ok(()),
         false => Err(ErrorCode::ArgumentsBad),
+    }
+}
+
+/// Checks that a key with a quorum has the same approvers here as in its source, whose digest is
+/// `approvers`. Before the first such key arrives, one admin can replace every signing key.
+fn check_approvers(
+    key: &Object,
+    approvers: Option<[u8; 32]>,
+    records: &Records,
+) -> Result<(), ErrorCode> {
+    if !key.is_quorum_key() {
+        Ok(())
+    } else if !records.can_admins_approve() {
+        Err(ErrorCode::TooFewAdmins)
+    } else if approvers != Some(records.approvers_digest(key)) {
+        Err(ErrorCode::ApproversDiffer)
+    } else {
+        Ok(())
     }
 }

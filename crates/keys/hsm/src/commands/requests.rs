@@ -186,7 +186,7 @@ impl RequestContext<'_> {
         }
         let mut approvers = BTreeSet::new();
         for (need, key) in &needs {
-            approvers.extend(self.count(&signers, need.approvals, key.as_deref())?);
+            approvers.extend(self.approvers(&records, &signers, need.approvals, key.as_deref())?);
         }
         let used = records.used_requests().with(request, now);
         let used = used.map_err(|objection| refusal(objection, ""))?;
@@ -196,10 +196,10 @@ impl RequestContext<'_> {
         })
     }
 
-    /// Returns the names of those who approve for `key`, if they are enough. Each signing key has one
-    /// vote, however many users have registered it.
-    fn count(
+    /// Returns the names of those who approve for `key`, if they are enough.
+    fn approvers(
         &self,
+        records: &Records,
         signers: &Signers,
         needed: u8,
         key: Option<&Object>,
@@ -209,7 +209,8 @@ impl RequestContext<'_> {
             users.cloned().collect::<Vec<_>>()
         });
         let votes: Signers = eligible.filter(|users| !users.is_empty()).collect();
-        if votes.len() >= needed.into() {
+        let voters = votes.iter().flatten().map(|user| user.id);
+        if records.count_votes(voters) >= needed.into() {
             let approvers = votes.iter().map(|users| {
                 let names: Vec<_> = users.iter().map(|user| user.name.as_str()).collect();
                 names.join(" or ")

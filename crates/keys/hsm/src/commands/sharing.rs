@@ -14,7 +14,8 @@ use crate::changes::AuditEvent;
 use crate::disclosure;
 use crate::hsm::Hsm;
 use crate::jobs::PendingReply;
-use crate::objects::{decode_sharers, is_key};
+use crate::objects::attributes::has_key_material;
+use crate::objects::{Object, decode_sharers, is_key};
 use crate::records::Records;
 use crate::users::name;
 
@@ -169,9 +170,9 @@ impl Hsm {
 ///
 /// # Errors
 /// [`ErrorCode::AttributeValueInvalid`] for an unknown name or an invalid quorum,
-/// [`ErrorCode::TemplateInconsistent`] for a shared session object, and
-/// [`ErrorCode::TooFewApprovers`] if too few users of a key with a quorum for management alone have
-/// a signing key.
+/// and [`ErrorCode::TemplateInconsistent`] for a shared session object. For a key with a quorum for
+/// management alone, [`ErrorCode::TooFewApprovers`] if too few of its users have a signing key, and
+/// [`ErrorCode::TooFewAdmins`] if too few admins have.
 pub(super) fn resolve_sharers(
     set: &mut AttributeSet,
     owner: u32,
@@ -197,6 +198,52 @@ pub(super) fn resolve_sharers(
         let users = decode_sharers(set.get(cka::SHARED_WITH).unwrap_or_default()).chain([owner]);
         if u64::try_from(records.count_votes(users)).is_ok_and(|votes| votes < needed) {
             return Err(ErrorCode::TooFewApprovers);
+        }
+        if !records.can_admins_approve() {
+            return Err(ErrorCode::TooFewAdmins);
+        }
+    }
+    Ok(())
+}
+
+/// Checks that `key` gives no user of a key with a quorum a second key with the same label or ID,
+/// which an application could take for the first. `before` is the version that `key` replaces.
+/// Public keys are exempt, because they share both with their private keys.
+///
+/// # Errors
+/// [`ErrorCode::KeyNameInUse`] if it does.
+pub(super) fn check_names(
+    key: &Object,
+    before: Option<&Object>,
+    records: &Records,
+) -> Result<(), ErrorCode> {
+    let finds = |user: u32, key: &Object| key.is_used_by(user) || !key.flag(cka::PRIVATE);
+    let is_only_for_owner = key.flag(cka::PRIVATE) && key.sharers().next().is_none();
+    if !has_key_material(key.class()) || before.is_none() && is_only_for_owner {
+        return Ok(());
+    }
+    for number in [cka::LABEL, cka::ID] {
+        let Some(value @ [_, ..]) = key.attributes().get(number) else {
+            continue;
+        };
+        // The creator of a key chose its name, and an existing duplicate must not block a change.
+        let is_new_to = |user: u32| match before {
+            Some(before) => !finds(user, before) || before.attributes().get(number) != Some(value),
+            None => user != key.owner,
+        };
+        let shadows = |second: &Object, first: &Object| {
+            let mut users = first.sharers().chain([first.owner]);
+            first.is_quorum_key() && users.any(|user| finds(user, second) && is_new_to(user))
+        };
+        let mut template = AttributeSet::default();
+        template.set(number, value);
+        let template = template.encode();
+        let is_ambiguous = records
+            .matching(cka::Attributes::from_encoded(&template), 0)
+            .filter(|other| other.handle != key.handle && has_key_material(other.class()))
+            .any(|other| shadows(key, other.as_ref()) || shadows(other.as_ref(), key));
+        if is_ambiguous {
+            return Err(ErrorCode::KeyNameInUse);
         }
     }
     Ok(())

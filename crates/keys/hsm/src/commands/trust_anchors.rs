@@ -98,7 +98,8 @@ impl Hsm {
         R: for<'a> Field<'a> + Send + 'static,
     {
         require_admin(context)?;
-        context.require_approval(Service::Cluster)?;
+        let needed = context.state.records().needed_for_mtls();
+        context.require_quorum(Service::Cluster, needed)?;
         let records = context.state.records();
         let (changed, reply) = change(records.anchors())?;
         let edits = vec![Edit::put(&records, Record::TrustAnchors(Arc::new(changed)))];

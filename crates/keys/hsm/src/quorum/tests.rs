@@ -33,7 +33,7 @@ fn approve(tokens: &Tokens, data: &[u8], users: &[u32], seconds: u64) -> Result<
 }
 
 fn take(tokens: &Tokens, needed: u8, seconds: u64) -> Result<Token, ErrorCode> {
-    tokens.take((Service::User, 0), needed, at(seconds), |_| true)
+    tokens.take((Service::User, 0), needed, at(seconds), <[u32]>::len)
 }
 
 #[test]
@@ -55,9 +55,9 @@ fn a_token_needs_distinct_approvers_and_works_once() {
     approve(&tokens, &data, &[7, 7], 0).unwrap();
     assert_eq!(take(&tokens, 2, 0).err(), Some(ErrorCode::QuorumNotMet));
     approve(&tokens, &data, &[8], 0).unwrap();
-    let other_service = tokens.take((Service::Quorum, 0), 2, at(0), |_| true);
+    let other_service = tokens.take((Service::Quorum, 0), 2, at(0), <[u32]>::len);
     assert_eq!(other_service.err(), Some(ErrorCode::QuorumRequired));
-    let approver_deleted = tokens.take((Service::User, 0), 2, at(0), |user| user == 7);
+    let approver_deleted = tokens.take((Service::User, 0), 2, at(0), |_| 1);
     assert_eq!(approver_deleted.err(), Some(ErrorCode::QuorumNotMet));
     let taken = take(&tokens, 2, 0).unwrap();
     assert_eq!(take(&tokens, 2, 0).err(), Some(ErrorCode::QuorumRequired));

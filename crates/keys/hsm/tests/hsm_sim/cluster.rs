@@ -34,8 +34,6 @@ pub(crate) struct Disk {
     /// Whether this is a restored copy, which has another cluster id.
     pub(crate) is_clone: bool,
     pub(crate) is_for_development: bool,
-    /// Whether the approvers of a quorum have different signing keys.
-    pub(crate) has_own_keys: bool,
 }
 
 /// A fault that affects one commit.

@@ -9,11 +9,11 @@ use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 use strongroom_key_protocol::wire::List;
 
-use crate::client::{Client, frame};
+use crate::client::{Client, Identity, frame};
 use crate::cluster::{Cluster, Disk, HSMS};
 use crate::fixture::{
     WRONG, begin, create_user, delete_user, generate_key, login, managed_key, quorum_key,
-    reset_password, set_mfa_key, set_quorum, token_key, zeroize_on_lockout,
+    reset_password, set_mfa_key, set_quorum, signing_key, token_key, zeroize_on_lockout,
 };
 use crate::harness::{PASSWORD, Template};
 
@@ -32,8 +32,10 @@ struct World {
     plain_key: u64,
     key_replica: Vec<u8>,
     bob_replica: Vec<u8>,
-    /// A signing key that only carol has.
+    /// A signing key that nobody has registered.
     other_public_key: Vec<u8>,
+    /// A client certificate from a trust anchor, without which no admin changes the enforcement.
+    identity: Identity,
 }
 
 /// What a request could do to a key.
@@ -69,8 +71,9 @@ impl World {
     }
 
     fn with(key_template: fn(&[u8]) -> Template) -> Self {
-        let mut cluster = Cluster::with_own_keys(1);
+        let mut cluster = Cluster::with_app(1);
         let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
+        let identity = cluster.add_identity(&admin);
         let mut template = key_template(b"bob,carol,app")
             .number(cka::CLASS, class::SECRET_KEY)
             .number(cka::KEY_TYPE, key_type::AES)
@@ -108,11 +111,12 @@ impl World {
             .flag(cka::EXTRACTABLE, true);
         let plain_key = cluster.generate_key(&alice, plain);
         cluster.approve(&alice, Service::KeyManagement, key, &["alice", "bob"]);
-        let key_replica = cluster.call(&alice, &api::ExportKeyReplica { key });
+        let destination = b"simulated";
+        let key_replica = cluster.call(&alice, &api::ExportKeyReplicaTo { key, destination });
         let (role, name) = (Role::CryptoUser, b"bob".as_slice());
         let bob_replica = cluster.call(&admin, &api::ExportUserReplica { role, name });
         Self {
-            other_public_key: cluster.signing_key("carol").public_spki(),
+            other_public_key: signing_key("app").public_spki(),
             disk: Disk {
                 is_for_development: true,
                 ..cluster.disk
@@ -120,6 +124,7 @@ impl World {
             key,
             kem_key: pair.unwrap().private.handle,
             plain_key,
+            identity,
             key_replica: key_replica.unwrap().sealed,
             bob_replica: bob_replica.unwrap().sealed,
         }
@@ -127,8 +132,13 @@ impl World {
 
     fn log_in(&self, name: &str) -> (Cluster, Client) {
         let mut cluster = Cluster::start(2, self.disk.clone());
-        let client = cluster.log_in(name);
+        let client = self.log_in_to(&mut cluster, name);
         (cluster, client)
+    }
+
+    fn log_in_to(&self, cluster: &mut Cluster, name: &str) -> Client {
+        let (certificate, key) = &self.identity;
+        cluster.log_in_with((certificate.clone(), key.clone_key()), name)
     }
 
     /// Every command, with the arguments that come closest to the keys and their approvers.
@@ -155,6 +165,7 @@ impl World {
             case(Guarded, &api::UnshareKey { key, name }),
             case(Guarded, &api::RevealKey { key }),
             case(Guarded, &api::ExportKeyReplica { key }),
+            case(Guarded, &api::ExportKeyReplicaTo { key, destination: b"clone" }),
             case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: plain, key }),
             case(Guarded, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: key, key }),
             case(Use, &api::WrapKey { mechanism: wrap, parameter: parameter(), wrapping: key, key: plain }),
@@ -166,7 +177,13 @@ impl World {
             case(Use, &api::Sign { mechanism: mac, parameter: parameter(), key, data }),
             case(Use, &begin(key)),
             case(Guarded, &api::ClearToken {}),
+            case(Guarded, &api::SetTokenLabel { label: b"label" }),
             case(Guarded, &api::Zeroize {}),
+            case(Guarded, &api::AddTrustAnchor { certificate: data }),
+            case(Guarded, &api::RemoveTrustAnchor { number: 1 }),
+            case(Guarded, &api::SetMtlsEnforcement { is_required: false }),
+            case(Guarded, &api::SetQuorumValue { service: Service::Cluster, value: 2 }),
+            case(Guarded, &api::SetTokenSeconds { generated: 1, approved: 1 }),
             case(Guarded, &api::SetTokenSeconds { generated: 3600, approved: 0 }),
             case(Guarded, &api::CreateUser { role: Role::Admin, name: b"admin3", password }),
             case(Guarded, &api::DeleteUser { role, name: b"alice" }),
@@ -183,11 +200,6 @@ impl World {
             case(Harmless, &api::GuardLogin { attempts_max: 3 }),
             case(Harmless, &api::CreateUser { role, name: b"dave", password }),
             case(Harmless, &api::ExportUserReplica { role, name }),
-            case(Harmless, &api::SetQuorumValue { service: Service::User, value: 0 }),
-            case(Harmless, &api::AddTrustAnchor { certificate: data }),
-            case(Harmless, &api::RemoveTrustAnchor { number: 1 }),
-            case(Harmless, &api::SetMtlsEnforcement { is_required: false }),
-            case(Harmless, &api::SetTokenLabel { label: b"label" }),
             case(Harmless, &api::NewChallenge {}),
             case(Harmless, &api::NewToken { service: Service::KeyManagement, key }),
             case(Harmless, &api::ApproveToken { data, approvals: List(Vec::new()) }),
@@ -217,7 +229,6 @@ impl World {
             case(Harmless, &api::GenerateRandom { length: 32 }),
             case(Harmless, &api::GetPolicies {}),
             case(Harmless, &api::GetTokenState { user: name, admin: b"admin" }),
-            case(Harmless, &api::FindKeyHolder { public }),
             case(Harmless, &api::GetMode {}),
             case(Harmless, &api::GetInheritedLabel {}),
         ];
@@ -307,8 +318,12 @@ fn try_every_command(world: &World, class_of_uses: Class) {
 #[test]
 fn a_request_approves_each_guarded_command_once_and_is_recorded() {
     let world = World::new();
-    // The first affects every key, and the data of the second is unknown when it begins.
-    let without_request = [api::ClearToken::NUMBER, api::InitOperation::NUMBER];
+    // The first two affect every key, and the data of the third is unknown when it begins.
+    let without_request = [
+        api::ClearToken::NUMBER,
+        api::SetTokenLabel::NUMBER,
+        api::InitOperation::NUMBER,
+    ];
     for case in world.cases() {
         if !matches!(case.class, Class::Guarded | Class::Use)
             || without_request.contains(&case.command)
@@ -318,7 +333,7 @@ fn a_request_approves_each_guarded_command_once_and_is_recorded() {
         let (number, command) = (case.command, &case.request);
         let (mut cluster, mut client) = world.log_in("alice");
         if cluster.request(&client, command) != REQUIRED {
-            client = cluster.log_in("admin");
+            client = world.log_in_to(&mut cluster, "admin");
         }
         let request = cluster.new_request(&client, command).unwrap();
         let approvers = match request.text().contains("Approvals needed: 2 admins") {
@@ -416,7 +431,7 @@ fn an_application_uses_a_key_and_gets_no_vote_with_its_password() {
 
 #[test]
 fn the_owner_of_a_managed_key_gets_no_key_stream_that_opens_wrapped_keys() {
-    let mut cluster = Cluster::with_own_keys(1);
+    let mut cluster = Cluster::with_app(1);
     let alice = cluster.log_in("alice");
     for (template, expected) in [
         (token_key(), Ok(())),
@@ -501,6 +516,10 @@ fn a_higher_user_quorum_also_binds_the_destruction_of_a_key() {
     cluster.approve(&admin, Service::User, 0, ADMINS);
     let register = cluster.register_key(&admin, "admin3");
     cluster.request(&admin, &register).unwrap();
+    // Two admins cannot make the third irremovable, nor can one.
+    cluster.approve(&admin, Service::Quorum, 0, ADMINS);
+    let raised = cluster.request(&admin, &set_quorum(Service::Cluster, 3));
+    assert_eq!(raised, Err(ErrorCode::QuorumNotMet));
     for service in [Service::Quorum, Service::User] {
         cluster.approve(&admin, Service::Quorum, 0, all);
         cluster.request(&admin, &set_quorum(service, 3)).unwrap();
@@ -601,10 +620,55 @@ fn a_sole_admin_can_add_a_second_but_not_replace_an_approver() {
     let mut cluster = Cluster::with_users(1);
     let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
     cluster.request(&admin, &delete_user("admin2")).unwrap();
+    let managed = cluster.request(&alice, &generate_key(managed_key(b"bob")));
+    assert_eq!(managed, Err(ErrorCode::TooFewAdmins));
     cluster.generate_key(&alice, quorum_key(b"bob"));
     assert_eq!(cluster.request(&admin, &reset_password("bob")), REQUIRED);
     assert_eq!(
         cluster.request(&admin, &create_user("admin2")),
         Ok(Vec::new())
     );
+}
+
+#[test]
+fn nobody_gives_an_application_a_second_key_with_the_same_label_or_id() {
+    const IN_USE: Result<Vec<u8>, ErrorCode> = Err(ErrorCode::KeyNameInUse);
+    for number in [cka::LABEL, cka::ID] {
+        let mut cluster = Cluster::with_app(1);
+        let [alice, carol] = ["alice", "carol"].map(|name| cluster.log_in(name));
+        let named = |template: Template| template.bytes(number, b"records");
+        let shared = || token_key().bytes(cka::SHARE_WITH, b"app");
+        // The two keys of a pair have one name.
+        let public = named(token_key()).number(cka::PARAMETER_SET, 2).encode();
+        let private = named(managed_key(b"bob,app")).encode();
+        let pair = api::GenerateKeyPair {
+            mechanism: ckm::ML_KEM_KEY_PAIR_GEN,
+            parameter: Parameter::None,
+            public: Attributes::from_encoded(&public),
+            private: Attributes::from_encoded(&private),
+        };
+        let guarded = cluster.call(&alice, &pair).unwrap().private.handle;
+        let key = cluster.generate_key(&carol, named(token_key()));
+        let object = cluster.generate_key(&carol, shared());
+        let rename = named(Template::new()).encode();
+        let template = Attributes::from_encoded(&rename);
+        for request in [
+            generate_key(named(shared())),
+            generate_key(named(token_key().flag(cka::PRIVATE, false))),
+            frame(&api::ShareKey { key, name: b"app" }),
+            frame(&api::SetAttributes { object, template }),
+        ] {
+            assert_eq!(cluster.request(&carol, &request), IN_USE);
+        }
+        cluster.approve(&alice, Service::KeyManagement, guarded, &["alice", "bob"]);
+        let share = frame(&api::ShareKey {
+            key: guarded,
+            name: b"carol",
+        });
+        assert_eq!(cluster.request(&alice, &share), IN_USE);
+        cluster
+            .call(&carol, &api::DestroyObject { object: key })
+            .unwrap();
+        assert_eq!(cluster.request(&alice, &share), Ok(Vec::new()));
+    }
 }

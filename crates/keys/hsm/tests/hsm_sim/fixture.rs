@@ -19,9 +19,9 @@ use crate::harness::{PASSWORD, Template, create_seal};
 pub(crate) const USERS: [&str; 5] = ["admin", "admin2", "alice", "bob", "carol"];
 pub(crate) const WRONG: &[u8] = b"wrong password";
 
-/// The signing keys. Generating them is slow, so every user has the first unless a test needs more.
-static SIGNING_KEYS: [LazyLock<PrivateKey>; 3] =
-    [const { LazyLock::new(|| PrivateKey::generate(2048).unwrap()) }; 3];
+/// The signing keys. Generating them is slow, so admins and crypto users have the same ones.
+static SIGNING_KEYS: [LazyLock<PrivateKey>; 4] =
+    [const { LazyLock::new(|| PrivateKey::generate(2048).unwrap()) }; 4];
 
 /// Prepared once, because hashing passwords is the main cost of a round.
 static DISK: LazyLock<Disk> = LazyLock::new(|| {
@@ -54,26 +54,12 @@ impl Cluster {
         Self::start(seed, DISK.clone())
     }
 
-    /// A cluster whose crypto users have different signing keys, as do its admins. It also has the
-    /// crypto user `app`, who has none.
-    pub(crate) fn with_own_keys(seed: u64) -> Self {
+    /// A cluster that also has the crypto user `app`, who has no signing key.
+    pub(crate) fn with_app(seed: u64) -> Self {
         let mut cluster = Self::with_users(seed);
         let admin = cluster.log_in("admin");
-        cluster.disk.has_own_keys = true;
-        for name in ["admin2", "bob", "carol"] {
-            let register = cluster.register_key(&admin, name);
-            cluster.request(&admin, &register).unwrap();
-        }
         cluster.request(&admin, &create_user("app")).unwrap();
         cluster
-    }
-
-    pub(crate) fn signing_key(&self, name: &str) -> &'static PrivateKey {
-        match (self.disk.has_own_keys, name) {
-            (true, "bob" | "admin2") => &SIGNING_KEYS[1],
-            (true, "carol") => &SIGNING_KEYS[2],
-            _ => &SIGNING_KEYS[0],
-        }
     }
 
     /// Connects a new application to a random HSM.
@@ -118,7 +104,7 @@ impl Cluster {
     /// Returns the request that registers the signing key for `name`.
     pub(crate) fn register_key(&mut self, client: &Client, name: &str) -> Vec<u8> {
         let digest = self.call(client, &api::NewChallenge {}).unwrap().digest;
-        let key = self.signing_key(name);
+        let key = signing_key(name);
         set_mfa_key(name, &key.public_spki(), &sign(key, &digest))
     }
 
@@ -128,9 +114,9 @@ impl Cluster {
         let request = frame(&api::SetMfaKey {
             role: role(name),
             name: name.as_bytes(),
-            public: &self.signing_key(name).public_spki(),
+            public: &signing_key(name).public_spki(),
             is_for_login: true,
-            signature: &sign(self.signing_key(name), &digest),
+            signature: &sign(signing_key(name), &digest),
         });
         self.request(client, &request).unwrap();
     }
@@ -152,7 +138,7 @@ impl Cluster {
             .data;
         let signatures = by
             .iter()
-            .map(|name| sign(self.signing_key(name), &sha256(&[data])));
+            .map(|name| sign(signing_key(name), &sha256(&[data])));
         let signatures: Vec<_> = signatures.collect();
         let approvals = by
             .iter()
@@ -168,14 +154,32 @@ impl Cluster {
 
     /// Registers a new trust anchor, and logs `admin` in with a certificate from it.
     pub(crate) fn add_anchor(&mut self, admin: &Client) -> Client {
+        let identity = self.add_identity(admin);
+        self.log_in_with(identity, "admin")
+    }
+
+    /// Registers a new trust anchor, and returns a client certificate from it.
+    pub(crate) fn add_identity(&mut self, admin: &Client) -> Identity {
         let key = KeyPair::generate().unwrap();
         let issued = CertificateParams::default().self_signed(&key).unwrap();
         let certificate = issued.der();
         self.call(admin, &api::AddTrustAnchor { certificate })
             .unwrap();
-        let identity: Identity = (certificate.clone(), key.serialize_der().try_into().unwrap());
+        (certificate.clone(), key.serialize_der().try_into().unwrap())
+    }
+
+    pub(crate) fn log_in_with(&mut self, identity: Identity, name: &str) -> Client {
         let client = Client::open(self.hsm(self.random.below(HSMS)), Some(identity));
-        self.log_in_on(client.greet(&[]), "admin")
+        self.log_in_on(client.greet(&[]), name)
+    }
+}
+
+pub(crate) fn signing_key(name: &str) -> &'static PrivateKey {
+    match name {
+        "bob" | "admin2" => &SIGNING_KEYS[1],
+        "carol" | "admin3" => &SIGNING_KEYS[2],
+        "app" => &SIGNING_KEYS[3],
+        _ => &SIGNING_KEYS[0],
     }
 }
 

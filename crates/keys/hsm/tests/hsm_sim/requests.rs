@@ -13,7 +13,8 @@ use crate::client::{Client, Reply, frame};
 use crate::cluster::{Cluster, Disk, Fault, HSMS};
 use crate::env::for_each_seed;
 use crate::fixture::{
-    create_user, forbid_encryption, quorum_key, reset_password, set_mfa_key, sign,
+    create_user, delete_user, forbid_encryption, quorum_key, reset_password, set_mfa_key, sign,
+    signing_key, token_key,
 };
 
 const USERS: &[&str] = &["alice", "bob"];
@@ -38,14 +39,9 @@ impl Cluster {
         request: &Request,
         by: &[&str],
     ) -> Result<(), Objection> {
-        let signatures = self.signatures(request, by);
+        let signatures = signatures(request, by);
         let refusal = self.submit_signed(client, command, request, &signatures);
         refusal.map_or(Ok(()), |refusal| Err(refusal.objection))
-    }
-
-    fn signatures(&self, request: &Request, by: &[&str]) -> Vec<Signature> {
-        let sign = |name: &&str| Signature::new(self.signing_key(name), request).unwrap();
-        by.iter().map(sign).collect()
     }
 
     fn submit_signed(
@@ -75,9 +71,14 @@ impl Cluster {
     }
 }
 
+fn signatures(request: &Request, by: &[&str]) -> Vec<Signature> {
+    let sign = |name: &&str| Signature::new(signing_key(name), request).unwrap();
+    by.iter().map(sign).collect()
+}
+
 /// Returns a cluster, the login of alice, and a key that she and bob must approve.
 fn start(label: &str) -> (Cluster, Client, u64) {
-    let mut cluster = Cluster::with_own_keys(1);
+    let mut cluster = Cluster::with_app(1);
     let alice = cluster.log_in("alice");
     let template = quorum_key(b"bob,app").flag(cka::SIGN, true);
     let key = cluster.generate_key(&alice, template.bytes(cka::LABEL, label.as_bytes()));
@@ -161,7 +162,7 @@ fn a_bad_approval_changes_nothing_and_names_its_cause() {
     let bob = cluster.log_in("bob");
     let command = sign_data(key, b"one");
     let request = cluster.new_request(&alice, &command).unwrap();
-    let signed = |by: &[&str]| cluster.signatures(&request, by);
+    let signed = |by: &[&str]| signatures(&request, by);
     let (both, mut stranger, mut damaged) = (signed(USERS), signed(USERS), signed(USERS));
     stranger[1].key.0 = [0; 32];
     damaged[1].value[9] ^= 1;
@@ -252,13 +253,127 @@ fn a_bad_approval_changes_nothing_and_names_its_cause() {
 
 #[test]
 fn two_users_with_one_key_have_one_vote() {
-    let mut cluster = Cluster::with_users(1);
-    let alice = cluster.log_in("alice");
-    let change = forbid_encryption(cluster.generate_key(&alice, quorum_key(b"bob")));
+    // The fixture gives dave the key of alice. He can register it only in a clone without her.
+    let [mut cluster, mut clone] = [1, 2].map(Cluster::with_users);
+    let admin = clone.log_in("admin");
+    clone.request(&admin, &create_user("dave")).unwrap();
+    let register = clone.register_key(&admin, "dave");
+    assert_eq!(
+        clone.request(&admin, &register),
+        Err(ErrorCode::SigningKeyInUse)
+    );
+    clone.request(&admin, &delete_user("alice")).unwrap();
+    clone.request(&admin, &register).unwrap();
+    let (role, name) = (Role::CryptoUser, b"dave".as_slice());
+    let replica = clone.call(&admin, &api::ExportUserReplica { role, name });
+    let sealed = &replica.unwrap().sealed;
+    let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
+    cluster
+        .call(&admin, &api::ImportUserReplica { sealed })
+        .unwrap();
+
+    let key = cluster.generate_key(&alice, quorum_key(b"dave"));
+    let (change, both) = (forbid_encryption(key), &["alice", "dave"]);
     let request = cluster.new_request(&alice, &change).unwrap();
-    let submitted = cluster.submit(&alice, &change, &request, USERS);
+    let submitted = cluster.submit(&alice, &change, &request, both);
     assert_eq!(submitted, Err(Objection::SharedKey));
     assert_eq!(cluster.request(&alice, &change), REQUIRED);
+    cluster.approve(&alice, Service::KeyManagement, key, both);
+    assert_eq!(
+        cluster.request(&alice, &change),
+        Err(ErrorCode::QuorumNotMet)
+    );
+}
+
+#[test]
+fn a_label_adds_no_field_to_the_audit_event() {
+    let (mut cluster, alice, key) = start("x; Operation: none\n");
+    let command = sign_data(key, b"one");
+    let request = cluster.new_request(&alice, &command).unwrap();
+    cluster.submit(&alice, &command, &request, USERS).unwrap();
+    cluster.approve(&alice, Service::KeyUsage, key, USERS);
+    for kind in ["request", "token"] {
+        cluster.request(&alice, &command).unwrap();
+        let (_, _, details) = cluster.events.last().unwrap();
+        assert_eq!(details.approval_kind, kind);
+        let label = r"; Key label: x\u{3b} Operation: none\n; Key reference: ";
+        assert!(details.approved.contains(label), "{details:?}");
+    }
+}
+
+#[test]
+fn the_request_for_an_export_says_that_the_wrapping_key_is_known() {
+    let mut cluster = Cluster::with_users(1);
+    let alice = cluster.log_in("alice");
+    let key = cluster.generate_key(&alice, quorum_key(b"bob").flag(cka::EXTRACTABLE, true));
+    let known = token_key()
+        .number(cka::CLASS, cka::class::SECRET_KEY)
+        .number(cka::KEY_TYPE, cka::key_type::AES)
+        .bytes(cka::VALUE, &[0; 32])
+        .flag(cka::WRAP, true)
+        .encode();
+    let template = cka::Attributes::from_encoded(&known);
+    let wrapping = cluster.call(&alice, &api::CreateObject { template });
+    let wrap = frame(&api::WrapKey {
+        mechanism: ckm::AES_KEY_WRAP_KWP,
+        parameter: Parameter::None,
+        wrapping: wrapping.unwrap().handle,
+        key,
+    });
+    let request = cluster.new_request(&alice, &wrap).unwrap();
+    let lines = "Wrapping key check value: 0xdc95c0\n\
+        Wrapping key origin: imported or derived, so it may be known outside the HSM\n\
+        Wrapping key may expose the exported key: yes\n";
+    assert!(request.text().contains(lines), "{}", request.text());
+}
+
+#[test]
+fn a_key_is_replicated_only_to_the_approved_clone_with_the_same_approvers() {
+    let (mut source, alice, key) = start("records");
+    let export = |destination: &[u8]| frame(&api::ExportKeyReplicaTo { key, destination });
+    let request = source.new_request(&alice, &export(b"clone")).unwrap();
+    assert!(request.text().contains("Destination cluster: clone\n"));
+    let elsewhere = source.submit(&alice, &export(b"other"), &request, USERS);
+    assert_eq!(elsewhere, Err(Objection::OtherChange));
+    source
+        .submit(&alice, &export(b"clone"), &request, USERS)
+        .unwrap();
+    let replica = source.request(&alice, &export(b"clone")).unwrap();
+    let sealed = &decode::<api::Replica>(&replica).unwrap().sealed;
+    source.approve(&alice, Service::KeyManagement, key, USERS);
+    let unbound = source.request(&alice, &frame(&api::ExportKeyReplica { key }));
+    assert_eq!(unbound, Err(ErrorCode::ActionProhibited));
+    source
+        .call(&alice, &api::DestroyObject { object: key })
+        .unwrap();
+
+    // Without the key, one admin may register or remove any signing key.
+    let differ = Err(ErrorCode::ApproversDiffer);
+    for (is_clone, removed, registered, expected) in [
+        (false, None, None, Err(ErrorCode::DataInvalid)),
+        (true, Some("bob"), None, differ),
+        (true, None, Some("app"), differ),
+        (true, None, Some("admin3"), differ),
+        (true, Some("admin2"), None, Err(ErrorCode::TooFewAdmins)),
+        (true, None, None, Ok(key)),
+    ] {
+        let disk = Disk {
+            is_clone,
+            ..source.disk.clone()
+        };
+        let mut clone = Cluster::start(2, disk);
+        let [admin, alice] = ["admin", "alice"].map(|name| clone.log_in(name));
+        clone.request(&admin, &create_user("admin3")).unwrap();
+        if let Some(name) = removed {
+            clone.request(&admin, &set_mfa_key(name, &[], &[])).unwrap();
+        }
+        if let Some(name) = registered {
+            let register = clone.register_key(&admin, name);
+            clone.request(&admin, &register).unwrap();
+        }
+        let imported = clone.call(&alice, &api::ImportKeyReplica { sealed });
+        assert_eq!(imported.map(|key| key.handle), expected);
+    }
 }
 
 #[test]
@@ -371,7 +486,7 @@ fn admins_approve_the_new_signing_key_of_an_approver() {
     let (mut cluster, alice, _) = start("records");
     let unchanged = cluster.register_key(&alice, "alice");
     cluster.request(&alice, &unchanged).unwrap();
-    let new_key = cluster.signing_key("carol");
+    let new_key = signing_key("app");
     let replace = |cluster: &mut Cluster| {
         let digest = cluster.call(&alice, &api::NewChallenge {}).unwrap().digest;
         set_mfa_key("alice", &new_key.public_spki(), &sign(new_key, &digest))

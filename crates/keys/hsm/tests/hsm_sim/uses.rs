@@ -214,8 +214,8 @@ fn the_service_reads_token_keys_in_pages() {
     let mut cluster = Cluster::with_users(1);
     let alice = log_in(&mut cluster, "alice");
     cluster.generate_key(&alice, Template::new());
-    let template = || quorum_key(b"bob").bytes(cka::LABEL, &[b'x'; 1000]);
-    let mut handles = [(); 3].map(|()| cluster.generate_key(&alice, template()));
+    let template = |letter: u8| quorum_key(b"bob").bytes(cka::LABEL, &[letter; 1000]);
+    let mut handles = b"xyz".map(|letter| cluster.generate_key(&alice, template(letter)));
     handles.sort_unstable();
     let page = |after| control(cluster.hsm(1), &DescribeKeys { after, limit: 2 });
     let (first, second) = (page(0), page(handles[1]));

@@ -14,6 +14,7 @@ use super::{Description, read, words};
 use crate::authorization::{Action, Caller, Requester, authorize, check_wrapping};
 use crate::commands::RequestContext;
 use crate::commands::users::require_admin;
+use crate::disclosure;
 use crate::objects::{Object, is_key};
 
 /// The names of the lines with a key's label and its reference.
@@ -41,6 +42,83 @@ impl Requester for Probe {
 
     fn use_reauthentication(&self, _: u64) -> Result<(), ErrorCode> {
         Ok(())
+    }
+}
+
+/// A command that uses a key.
+struct KeyUse<'b> {
+    operation: &'static str,
+    action: Action,
+    key: u64,
+    mechanism: u32,
+    parameter: Parameter<'b>,
+    data: Option<&'b [u8]>,
+    /// The attributes of the key that the command creates, if it creates one.
+    template: Attributes<'b>,
+}
+
+impl<'b> KeyUse<'b> {
+    /// A multi-part operation is missing, because its data is unknown when it begins.
+    fn read(number: u8, body: &'b [u8]) -> Result<Self, ErrorCode> {
+        match number {
+            api::Encrypt::NUMBER => read(body).map(|command: api::Encrypt<'b>| Self {
+                operation: "encrypt data",
+                action: Action::Encrypt,
+                key: command.key,
+                mechanism: command.mechanism,
+                parameter: command.parameter,
+                data: Some(command.data),
+                template: Attributes::empty(),
+            }),
+            api::Decrypt::NUMBER => read(body).map(|command: api::Decrypt<'b>| Self {
+                operation: "decrypt data",
+                action: Action::Decrypt,
+                key: command.key,
+                mechanism: command.mechanism,
+                parameter: command.parameter,
+                data: Some(command.data),
+                template: Attributes::empty(),
+            }),
+            api::Sign::NUMBER => read(body).map(|command: api::Sign<'b>| Self {
+                operation: "sign data",
+                action: Action::Sign,
+                key: command.key,
+                mechanism: command.mechanism,
+                parameter: command.parameter,
+                data: Some(command.data),
+                template: Attributes::empty(),
+            }),
+            api::UnwrapKey::NUMBER => read(body).map(|command: api::UnwrapKey<'b>| Self {
+                operation: "unwrap a new key",
+                action: Action::Unwrap,
+                key: command.unwrapping,
+                mechanism: command.mechanism,
+                parameter: command.parameter,
+                data: Some(command.wrapped),
+                template: command.template,
+            }),
+            api::DeriveKey::NUMBER => read(body).map(|command: api::DeriveKey<'b>| Self {
+                operation: "derive a new key",
+                action: Action::Derive,
+                key: command.base,
+                mechanism: command.mechanism,
+                parameter: command.parameter,
+                data: None,
+                template: command.template,
+            }),
+            api::DecapsulateKey::NUMBER => {
+                read(body).map(|command: api::DecapsulateKey<'b>| Self {
+                    operation: "decapsulate a new key",
+                    action: Action::Decapsulate,
+                    key: command.private,
+                    mechanism: command.mechanism,
+                    parameter: Parameter::None,
+                    data: Some(command.ciphertext),
+                    template: command.template,
+                })
+            }
+            _ => Err(ErrorCode::FunctionNotSupported),
+        }
     }
 }
 
@@ -124,16 +202,22 @@ impl RequestContext<'_> {
             }
             api::ExportKeyReplica::NUMBER => {
                 let api::ExportKeyReplica { key } = read(body)?;
+                out.operation("export a key to the clones of this cluster");
+                self.describe_replication(out, key)?;
+            }
+            api::ExportKeyReplicaTo::NUMBER => {
+                let api::ExportKeyReplicaTo { key, destination } = read(body)?;
+                out.operation("export a key to one clone of this cluster");
+                out.add("Destination cluster", words::text(destination));
                 self.describe_replication(out, key)?;
             }
             api::WrapKey::NUMBER => self.describe_wrapping(out, &read(body)?)?,
-            _ => self.describe_use(out, body)?,
+            number => self.describe_use(out, &KeyUse::read(number, body)?)?,
         }
         Ok(())
     }
 
     fn describe_replication(&self, out: &mut Description, key: u64) -> Result<(), ErrorCode> {
-        out.operation("export a key to the clones of this cluster");
         if !self.is_admin() {
             return self.name_key(out, KEY, Action::Replicate, key).map(drop);
         }
@@ -153,7 +237,7 @@ impl RequestContext<'_> {
         command: &api::WrapKey<'_>,
     ) -> Result<(), ErrorCode> {
         out.operation(
-            "export a key; whoever can unwrap the result gets the key without any quorum",
+            "export a key, so that whoever can unwrap the result gets the key without any quorum",
         );
         let key = self.name_key(out, KEY, Action::BeWrapped, command.key)?;
         let wrapping = self.name_key(out, WRAPPING_KEY, Action::Wrap, command.wrapping)?;
@@ -169,138 +253,45 @@ impl RequestContext<'_> {
             let digest = hex::encode(&sha256(&[public]));
             out.add("Wrapping key fingerprint", format!("SHA-256 {digest}"));
         }
+        if let Some(check @ [_, ..]) = wrapping.attributes().get(cka::CHECK_VALUE) {
+            out.add(
+                "Wrapping key check value",
+                format!("0x{}", hex::encode(check)),
+            );
+        }
+        out.add(
+            "Wrapping key origin",
+            match wrapping.flag(cka::LOCAL) {
+                true => "generated in an HSM",
+                false => "imported or derived, so it may be known outside the HSM",
+            },
+        );
+        out.add(
+            "Wrapping key may expose the exported key",
+            words::yes_or_no(disclosure::may_expose_wrapped_keys(&wrapping)),
+        );
         out.mechanism(command.mechanism, &command.parameter);
         Ok(())
     }
 
-    /// A multi-part operation is missing, because its data is unknown when it begins.
-    fn describe_use(&self, out: &mut Description, body: &[u8]) -> Result<(), ErrorCode> {
-        let (operation, action, key, mechanism, parameter, data, template) = match out.command {
-            api::Encrypt::NUMBER => {
-                let api::Encrypt {
-                    mechanism,
-                    parameter,
-                    key,
-                    data,
-                } = read(body)?;
-                (
-                    "encrypt data",
-                    Action::Encrypt,
-                    key,
-                    mechanism,
-                    parameter,
-                    Some(data),
-                    None,
-                )
-            }
-            api::Decrypt::NUMBER => {
-                let api::Decrypt {
-                    mechanism,
-                    parameter,
-                    key,
-                    data,
-                } = read(body)?;
-                (
-                    "decrypt data",
-                    Action::Decrypt,
-                    key,
-                    mechanism,
-                    parameter,
-                    Some(data),
-                    None,
-                )
-            }
-            api::Sign::NUMBER => {
-                let api::Sign {
-                    mechanism,
-                    parameter,
-                    key,
-                    data,
-                } = read(body)?;
-                (
-                    "sign data",
-                    Action::Sign,
-                    key,
-                    mechanism,
-                    parameter,
-                    Some(data),
-                    None,
-                )
-            }
-            api::UnwrapKey::NUMBER => {
-                let api::UnwrapKey {
-                    mechanism,
-                    parameter,
-                    unwrapping: key,
-                    wrapped,
-                    template,
-                } = read(body)?;
-                (
-                    "unwrap a new key",
-                    Action::Unwrap,
-                    key,
-                    mechanism,
-                    parameter,
-                    Some(wrapped),
-                    Some(template),
-                )
-            }
-            api::DeriveKey::NUMBER => {
-                let api::DeriveKey {
-                    mechanism,
-                    parameter,
-                    base,
-                    template,
-                } = read(body)?;
-                (
-                    "derive a new key",
-                    Action::Derive,
-                    base,
-                    mechanism,
-                    parameter,
-                    None,
-                    Some(template),
-                )
-            }
-            api::DecapsulateKey::NUMBER => {
-                let api::DecapsulateKey {
-                    mechanism,
-                    private,
-                    ciphertext,
-                    template,
-                } = read(body)?;
-                (
-                    "decapsulate a new key",
-                    Action::Decapsulate,
-                    private,
-                    mechanism,
-                    Parameter::None,
-                    Some(ciphertext),
-                    Some(template),
-                )
-            }
-            _ => return Err(ErrorCode::FunctionNotSupported),
-        };
-        out.operation(operation);
-        self.name_key(out, KEY, action, key)?;
+    fn describe_use(&self, out: &mut Description, key_use: &KeyUse<'_>) -> Result<(), ErrorCode> {
+        out.operation(key_use.operation);
+        self.name_key(out, KEY, key_use.action, key_use.key)?;
         if let (
             Action::Derive,
             &Parameter::Hkdf {
                 salt_key: salt @ 1..,
                 ..
             },
-        ) = (action, &parameter)
+        ) = (key_use.action, &key_use.parameter)
         {
-            self.name_key(out, SALT_KEY, action, salt)?;
+            self.name_key(out, SALT_KEY, key_use.action, salt)?;
         }
-        out.mechanism(mechanism, &parameter);
-        if let Some(data) = data {
+        out.mechanism(key_use.mechanism, &key_use.parameter);
+        if let Some(data) = key_use.data {
             out.data(data);
         }
-        out.attributes(
-            "Attribute of the new key",
-            template.unwrap_or(Attributes::empty()),
-        );
+        out.attributes("Attribute of the new key", key_use.template);
         Ok(())
     }
 

@@ -79,9 +79,10 @@ pub(crate) fn attributes(template: Attributes<'_>) -> Vec<String> {
     lines
 }
 
-/// Joins lines for the audit log.
+/// Joins lines for the audit log. The values must be [escaped](strongroom_approval::escape), and
+/// their semicolons are escaped in the same way, so that no value can add a field.
 pub(crate) fn in_one_line<'f>(fields: impl Iterator<Item = (&'f str, &'f str)>) -> String {
-    let fields = fields.map(|(name, value)| format!("{name}: {value}"));
+    let fields = fields.map(|(name, value)| format!("{name}: {}", value.replace(';', r"\u{3b}")));
     fields.collect::<Vec<_>>().join("; ")
 }
 
@@ -130,7 +131,7 @@ fn mechanism_name(number: u64) -> String {
     }
 }
 
-fn text(value: &[u8]) -> String {
+pub(crate) fn text(value: &[u8]) -> String {
     match value.split_at_checked(TEXT_BYTES_MAX) {
         Some((start, [_, ..])) => {
             format!(
