@@ -10,9 +10,9 @@ def test_an_application_encrypts_with_a_key_whose_management_needs_a_quorum(
     hsm = CloudHsm(tmp_path_factory.mktemp("quorum"))
     hsm.start()
     try:
-        for name in ("alice", "bob"):
-            hsm.admin(f"user create --username {name} --role crypto-user --password password")
-            login = ["env", "CLOUDHSM_ROLE=crypto-user", f"CLOUDHSM_PIN={name}:password"]
+        for name, role in {"admin2": "admin", "admin3": "admin", "alice": "crypto-user", "bob": "crypto-user"}.items():
+            hsm.admin(f"user create --username {name} --role {role} --password password")
+            login = ["env", f"CLOUDHSM_ROLE={role}", f"CLOUDHSM_PIN={name}:password"]
             hsm.run(*login, str(hsm.cli), "user", "register-key", "--key", f"{name}.key", "--no-passphrase")
         make = """key generate-symmetric aes --label records --key-length-bytes 32 \\
             --attributes encrypt=true decrypt=true --share-crypto-users bob user --manage-key-quorum-value 2"""

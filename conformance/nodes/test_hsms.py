@@ -152,9 +152,9 @@ def test_an_approved_token_works_once(nodes: Nodes, zones: Zones) -> None:
 def test_a_request_works_once_on_any_node_and_its_approvers_are_logged(nodes: Nodes, zones: Zones) -> None:
     follower, leader = zones.remote(nodes.followers()[0]), zones.remote(nodes.leader())
     people, requester = ("asker", "signer"), "crypto-user asker:password"
-    for name in people:
-        leader.manage(f"user create --username {name} --role crypto-user --password password")
-        login = ["env", "CLOUDHSM_ROLE=crypto-user", f"CLOUDHSM_PIN={name}:password"]
+    for name, role in (dict.fromkeys(people, "crypto-user") | {"admin2": "admin", "admin3": "admin"}).items():
+        leader.manage(f"user create --username {name} --role {role} --password password")
+        login = ["env", f"CLOUDHSM_ROLE={role}", f"CLOUDHSM_PIN={name}:password"]
         leader.run(*login, str(leader.cli), "user", "register-key", "--key", f"{name}.key", "--no-passphrase")
     make = "key generate-symmetric aes --label requested --key-length-bytes 32 --share-crypto-users signer"
     leader.answer(f"{make} --manage-key-quorum-value 2", requester)
