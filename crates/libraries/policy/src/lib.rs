@@ -17,6 +17,7 @@ mod context;
 mod context_cache;
 mod decide;
 mod decision;
+mod deleted_principals;
 pub mod document;
 pub mod error;
 mod json;
@@ -44,6 +45,7 @@ pub use compiled::excerpt::{Classifier, Excerpt, Signature, StatementPool};
 pub use context::{Context, MapContext, Undetermined, Values, folded, folds_to};
 pub use decide::{decide, is_always_allowed, is_possibly_allowed};
 pub use decision::{At, Decision, Denial, Matched, Outcome, PolicyType};
+pub use deleted_principals::without_deleted_principals;
 pub use document::{
     Comparison, Condition, Effect, Listed, Operator, SetOperator, Statement, Version,
 };

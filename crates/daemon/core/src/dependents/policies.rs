@@ -5,7 +5,7 @@
 //! therefore extends an Allow, a Deny and an exception alike.
 
 use serde_json::Value;
-use strongroom_policy::{Principal, matches_pattern};
+use strongroom_policy::{matches_pattern, without_deleted_principals};
 
 use crate::storage::key::KeyName;
 
@@ -47,44 +47,6 @@ pub fn storable(shown: &str) -> Option<String> {
     let policy = without_deleted_principals(shown.parse().ok()?);
     let statements = policy.get("Statement")?.as_array();
     (!statements.is_some_and(Vec::is_empty)).then(|| policy.to_string())
-}
-
-/// Removes the deleted principals, which a shown policy names by their unique IDs. They match no
-/// caller, and a policy that names one cannot be stored again.
-pub fn without_deleted_principals(mut policy: Value) -> Value {
-    if let Some(Value::Array(statements)) = policy.get_mut("Statement") {
-        statements.retain_mut(|statement| {
-            if loses_all_principals(statement, "NotPrincipal")
-                && let Some(members) = statement.as_object_mut()
-            {
-                members.remove("NotPrincipal");
-                members.insert("Principal".to_owned(), "*".into());
-            }
-            !loses_all_principals(statement, "Principal")
-        });
-    }
-    policy
-}
-
-/// Removes the deleted principals from one element, and returns whether it is then empty.
-fn loses_all_principals(statement: &mut Value, element: &str) -> bool {
-    let Some(Value::Object(principals)) = statement.get_mut(element) else {
-        return false;
-    };
-    let mut names = match principals.remove("AWS") {
-        Some(Value::Array(names)) => names,
-        name => Vec::from_iter(name),
-    };
-    names.retain(|name| {
-        let principal = name.as_str().and_then(|name| Principal::parse("AWS", name));
-        !matches!(principal, Some(Principal::UniqueId(_)))
-    });
-    match names.as_slice() {
-        [] => None,
-        [name] => principals.insert("AWS".to_owned(), name.clone()),
-        _ => principals.insert("AWS".to_owned(), names.into()),
-    };
-    principals.is_empty()
 }
 
 fn members(object: &mut Value) -> impl Iterator<Item = (&str, &mut Value)> {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::ReplacementFindingType as Type;
 use strongroom_core::access::authorize::documents::key_policy_document;
-use strongroom_core::dependents::policies::without_deleted_principals;
 use strongroom_core::failure::{Cause, Failure, Unreadable};
 use strongroom_core::request::direct::{Request, require_unchanged};
+use strongroom_policy::without_deleted_principals;
 
 use super::Replacement;
 use super::documents::statements;

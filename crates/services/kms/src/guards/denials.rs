@@ -2,13 +2,14 @@
 //! the key's use. A Deny of anything else could keep everybody from ever managing the key again.
 
 use strongroom_core::access::authorize::documents::key_policy_document;
-use strongroom_core::dependents::policies::without_deleted_principals;
 use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::identity::show;
 use strongroom_core::operation::AuditClass;
 use strongroom_core::storage::key::Key;
 use strongroom_core::unsealed::Core;
-use strongroom_policy::{Effect, Grammar, Listed, Policy, Statement, matches_pattern};
+use strongroom_policy::{
+    Effect, Grammar, Listed, Policy, Statement, matches_pattern, without_deleted_principals,
+};
 
 use crate::OPERATIONS;
 
