@@ -20,7 +20,7 @@ use crate::confirmation::Confirmation;
 use crate::{BoxError, files, output};
 
 const CONFIRMATION: Confirmation = Confirmation {
-    warning: "Your signature lets the requester do this once, and cannot be withdrawn.",
+    warning: "Your signature lets the requester do this once.",
     question: "Approve it?",
     declined: "nothing was signed",
     action: "approve it",
@@ -85,6 +85,10 @@ fn open(
     let username = arguments.username.as_deref();
     let text = match id {
         Some(_) => String::new(),
+        None if !path.exists() && path.extension().is_none() => {
+            let problem = "is neither a file nor an ID from `strongroom approve --list`";
+            return Err(FileFault::new(path, problem).into());
+        }
         None => read(path)?,
     };
     if text.trim_start().starts_with('{') {
