@@ -64,7 +64,7 @@ pub(super) async fn advance(
         if run.successor.is_none() && checked == 0 {
             Box::pin(create(run, &access, &name)).await?;
         }
-        if lacks_guardrail(run, &name)? {
+        if is_replicated(run) || lacks_guardrail(run, &name)? {
             return Ok(Outcome::Failed);
         }
         let differences = differences(run, &access, &name).await?;
@@ -237,6 +237,22 @@ async fn create(run: &mut Replacement<'_>, access: &Access, name: &KeyName) -> R
 fn policy_for(access: &Access, former: &Key, successor: &KeyName) -> String {
     let document = access.policy.to_string();
     extend_to_successor(&document, &former.name, successor).unwrap_or(document)
+}
+
+/// A replica has its own policy and grants, which nobody has compared, confirmed or approved.
+fn is_replicated(run: &mut Replacement<'_>) -> bool {
+    let successor = run.successor.as_ref().map(|(key, _)| key);
+    let Some(key) = successor.filter(|key| key.has_replicas() || key.is_replica()) else {
+        return false;
+    };
+    let text = format!(
+        "Somebody has replicated the new key, and a replica could decrypt the moved data under its \
+         own policy. Run `strongroom key disable {}`, and repeat the replacement, which then creates \
+         another key.",
+        key.name.id
+    );
+    run.add_problem(text);
+    true
 }
 
 /// Only an operator can change a guardrail, and only once the successor has an ID.
