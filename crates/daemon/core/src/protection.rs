@@ -65,6 +65,20 @@ impl Protection {
         changes.expecting(self.row.clone(), self.expect)
     }
 
+    /// Returns whether the resource is protected by a readable row.
+    pub fn is_intact(&self) -> bool {
+        self.record.is_some()
+    }
+
+    /// Rewrites an intact protection unchanged, for `changes` that make something depend on it. A
+    /// concurrent call that has found no such dependent, and ends the protection, then conflicts.
+    pub fn renewed_by(&self, changes: Changes) -> Changes {
+        match &self.record {
+            Some(record) => changes.put(self.row.clone(), self.expect, record),
+            None => self.relied_on_by(changes),
+        }
+    }
+
     /// Returns the changes that protect the resource `arn`, or `None` if it is protected already.
     ///
     /// # Errors
@@ -75,7 +89,7 @@ impl Protection {
         arn: String,
         now: UnixMillis,
     ) -> Result<Option<Changes>, Failure> {
-        if self.record.is_some() {
+        if self.is_intact() {
             return Ok(None);
         }
         let refuse = |text| refuse_with(KmsException::Validation, text);

@@ -2,18 +2,27 @@
 
 use strongroom_base::hex;
 use strongroom_core::failure::Failure;
-use strongroom_core::protection::guard::{Effect, Guard, Write};
+use strongroom_core::protection::guard::{Guard, Impact, Write};
 use strongroom_core::storage::records::{Record, Stored};
+use strongroom_core::storage::repository::Repository;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::Table;
+use strongroom_store::{Name, Table};
 
 use crate::queries::ResourceName;
 use crate::records::{ClusterStage, HsmBackupRecord, HsmClusterRecord, HsmStage};
 
-pub(crate) const GUARDS: &[(Table, Guard)] =
-    &[(Table::HsmClusters, cluster), (Table::HsmBackups, backup)];
+pub(crate) const GUARDS: &[(Table, Guard)] = &[
+    (
+        Table::HsmClusters,
+        Guard {
+            impact: cluster,
+            version: cluster_version,
+        },
+    ),
+    (Table::HsmBackups, Guard::new(backup)),
+];
 
-fn cluster(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
+fn cluster(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let Some(Stored { record: old, .. }) = write.stored::<HsmClusterRecord>()? else {
         return Ok(None);
     };
@@ -36,29 +45,33 @@ fn cluster(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
         }
         _ => "Delete the cluster with its users and keys. Its backups stay protected.".to_owned(),
     };
-    // Each automatic backup rewrites the record, and must not end a request.
-    let settings = HsmClusterRecord {
-        last_backup: None,
-        ..old
-    };
-    let mut version = hex::encode(&sha256(&[&settings.to_bytes()]));
-    version.truncate(16);
-    Ok((!words.is_empty()).then(|| Effect {
-        account: settings.account,
-        arn: ResourceName::of_cluster(&settings).arn(),
-        protected_id: Some(settings.id),
-        version,
+    Ok((!words.is_empty()).then(|| Impact {
+        account: old.account,
+        arn: ResourceName::of_cluster(&old).arn(),
+        protected_id: Some(old.id),
+        row: write.name.clone(),
         words,
+        details: Vec::new(),
     }))
 }
 
+/// Each automatic backup rewrites the record, and must not end a request.
+fn cluster_version(records: &Repository, row: &Name) -> Result<String, Failure> {
+    let Some(Stored { record, .. }) = records.read::<HsmClusterRecord>(row)? else {
+        return Ok(String::new());
+    };
+    let settings = HsmClusterRecord {
+        last_backup: None,
+        ..record
+    };
+    let mut version = hex::encode(&sha256(&[&settings.to_bytes()]));
+    version.truncate(16);
+    Ok(version)
+}
+
 /// A copy in another Region names the same cluster, and so has the same protection.
-fn backup(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
-    let Some(Stored {
-        record: old,
-        version,
-    }) = write.stored::<HsmBackupRecord>()?
-    else {
+fn backup(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
+    let Some(Stored { record: old, .. }) = write.stored::<HsmBackupRecord>()? else {
         return Ok(None);
     };
     let kept_days = |backup: &HsmBackupRecord| {
@@ -73,10 +86,11 @@ fn backup(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
         Some(new) if !is_deleted(&new) => "Let the retention period delete",
         _ => "Delete",
     };
-    Ok(Some(Effect {
+    Ok(Some(Impact {
         account: old.account,
         arn: ResourceName::of_backup(&old).arn(),
-        version: version.to_string(),
+        row: write.name.clone(),
+        details: Vec::new(),
         words: format!("{action} the backup {} of {}.", old.id, old.cluster),
         protected_id: Some(old.cluster),
     }))

@@ -4,43 +4,67 @@
 
 mod denials;
 
+use std::time::Duration;
+
 use strongroom_aws::time::iso8601;
-use strongroom_base::hex;
+use strongroom_base::id::AccountId;
+use strongroom_base::{UnixMillis, hex};
 use strongroom_core::failure::Failure;
-use strongroom_core::protection::Protection;
-use strongroom_core::protection::guard::{Effect, Guard, Write};
+use strongroom_core::protection::guard::{Guard, Impact, Write};
+use strongroom_core::protection::{PROTECTIONS, Protection};
 use strongroom_core::storage::key::{CHANGEABLE, KeyName};
 use strongroom_core::storage::records::{
     GrantRecord, KeyRecord, MaterialRecord, PolicyKind, PolicyRecord,
 };
+use strongroom_core::unsealed::Core;
 use strongroom_service_cloudhsm::queries::ResourceName;
-use strongroom_store::Table;
+use strongroom_store::{Name, Table};
 
-use crate::records::{Backend, KeyStoreRecord};
+use crate::protection::require_no_protected_keys;
+use crate::queries::KeyStoreQueries;
+use crate::records::{Backend, ClusterSettings, KeyStoreRecord, PasswordState};
+
+const DAY: Duration = Duration::from_hours(24);
 
 pub(crate) const GUARDS: &[(Table, Guard)] = &[
-    (Table::Keys, key),
-    (Table::Policies, policy),
-    (Table::Grants, grant),
-    (Table::KeyStores, key_store),
+    (Table::Keys, Guard::new(key)),
+    (Table::Policies, Guard::new(policy)),
+    (Table::Grants, Guard::new(grant)),
+    (Table::KeyStores, Guard::new(key_store)),
+    (PROTECTIONS, Guard::new(protection)),
 ];
 
-fn key(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
+fn key(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let name = key_name(write)?;
-    let (version, sentences) = match (write.stored::<KeyRecord>()?, write.written::<KeyRecord>()?) {
-        (Some(old), Some(new)) => (old.version, harms(&old.record, &new)),
-        (Some(old), None) => (old.version, vec!["Delete the key.".to_owned()]),
-        (None, Some(new)) if new.is_replica() => {
-            let text = format!(
-                "Create a replica in {}, which has its own key policy and can decrypt or sign \
-                 like the primary key.",
-                new.region
-            );
-            (0, vec![text])
-        }
+    let (old, new) = (write.stored::<KeyRecord>()?, write.written::<KeyRecord>()?);
+    let sentences = match (&old, &new) {
+        (Some(old), Some(new)) => harms(&old.record, new),
+        (Some(_), None) => vec!["Delete the key.".to_owned()],
+        (None, Some(new)) if new.is_replica() => vec![format!(
+            "Create a replica in {}, which has its own key policy and can decrypt or sign like the \
+             primary key.",
+            new.region
+        )],
         (None, _) => return Ok(None),
     };
-    Ok((!sentences.is_empty()).then(|| effect(&name, version, sentences.join(" "))))
+    if sentences.is_empty() {
+        return Ok(None);
+    }
+    let period = new.and_then(|new| waiting_period(write.core, &new));
+    Ok(Some(Impact {
+        details: Vec::from_iter(period.map(|period| ("Waiting period", period))),
+        ..impact(&name, sentences.join(" "))
+    }))
+}
+
+/// Returns how long a deletion of `key` can still be cancelled, to the nearest day.
+fn waiting_period(core: &Core, key: &KeyRecord) -> Option<String> {
+    if let Some(days) = key.pending_window_days {
+        return Some(format!("{days} days after the last replica is deleted"));
+    }
+    let left = UnixMillis::from(key.deletion?).since(core.later_time());
+    let days = (left + DAY / 2).as_secs() / DAY.as_secs();
+    Some(format!("{days} days"))
 }
 
 /// Returns one sentence for each difference between `old` and `new` that needs approval, such as a
@@ -66,7 +90,7 @@ fn harms(old: &KeyRecord, new: &KeyRecord) -> Vec<String> {
             "Reset the key policy.",
         ),
         (
-            new.certificate_authority.is_some() && old.certificate_authority.is_none(),
+            new.certificate_authority != old.certificate_authority,
             "Reserve the key for a certificate authority. It can then sign nothing else.",
         ),
         (
@@ -99,7 +123,7 @@ fn find<'k>(key: &'k KeyRecord, material: &MaterialRecord) -> Option<&'k Materia
     present(key).find(|one| one.id == material.id)
 }
 
-fn policy(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
+fn policy(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let (core, name) = (write.core, key_name(write)?);
     // The policy of a new replica is approved together with the replica.
     let Some(key) = core.records.key(&name)? else {
@@ -113,23 +137,22 @@ fn policy(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
         return Ok(None);
     }
     let words = "Replace the key policy, which decides who can use and manage the key.";
-    Ok(Some(effect(&name, key.version, words.to_owned())))
+    Ok(Some(impact(&name, words.to_owned())))
 }
 
-fn grant(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
+fn grant(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let Some(grant) = write.written::<GrantRecord>()? else {
         return Ok(None);
     };
     let name = grant.key_name();
-    let version = write.core.records.key(&name)?.map_or(0, |key| key.version);
     let operations = grant.terms.operations.iter().map(|one| one.wire().as_str());
     let operations = Vec::from_iter(operations).join(", ");
     let words = format!("Create a grant, which allows {operations} unless a policy denies it.");
-    Ok(Some(effect(&name, version, words)))
+    Ok(Some(impact(&name, words)))
 }
 
-/// Requires approval to move a custom key store from a protected HSM cluster to an unprotected one.
-fn key_store(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
+/// Covers the changes of a store in a protected HSM cluster that can cut its keys off for good.
+fn key_store(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let (Some(old), Some(new)) = (
         write.stored::<KeyStoreRecord>()?,
         write.written::<KeyStoreRecord>()?,
@@ -139,27 +162,61 @@ fn key_store(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
     let (Backend::Cluster(from), Backend::Cluster(to)) = (&old.record.backend, &new.backend) else {
         return Ok(None);
     };
-    if from.cluster == to.cluster
-        || Protection::of(&write.core.records, new.account, &to.cluster)?.is_on()
-    {
-        return Ok(None);
-    }
+    let moved = (from.cluster != to.cluster).then(|| {
+        format!(
+            "Move the key store {} to the cluster {}. Every key that this cluster lacks stops \
+             working, such as those that are newer than its backup.",
+            new.id, to.cluster
+        )
+    });
+    let discarded = (has_only_copy_of_password(from) && !has_only_copy_of_password(to)).then(|| {
+        format!(
+            "Discard the password with which the key store {} reaches its keys, and which nobody \
+             else knows. If the new one is wrong, only an admin of the HSM can restore that access.",
+            new.id
+        )
+    });
+    let words = Vec::from_iter(moved.into_iter().chain(discarded)).join(" ");
     let cluster = ResourceName {
         account: new.account,
         region: new.region.clone(),
         id: from.cluster.clone(),
     };
-    Ok(Some(Effect {
+    Ok((!words.is_empty()).then(|| Impact {
         account: new.account,
         arn: cluster.arn(),
         protected_id: Some(cluster.id),
-        version: old.version.to_string(),
-        words: format!(
-            "Move the key store {} to the cluster {}, which is not protected. One person can \
-             delete that cluster, and the keys in it.",
-            new.id, to.cluster
-        ),
+        row: write.name.clone(),
+        words,
+        details: Vec::new(),
     }))
+}
+
+fn has_only_copy_of_password(settings: &ClusterSettings) -> bool {
+    match settings.password_state {
+        PasswordState::Generated => true,
+        // An interrupted connection may already have given the cluster the next password.
+        PasswordState::Supplied => settings.next_password.is_some(),
+        PasswordState::Rejected => false,
+    }
+}
+
+/// Refuses to end the protection of an HSM cluster on which protected keys depend.
+fn protection(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
+    if !write.is_deletion() {
+        return Ok(None);
+    }
+    let records = &write.core.records;
+    let (account, id): (AccountId, String) = (write.component(0)?, write.component(1)?);
+    for store in records.all_key_stores()? {
+        if store.account == account
+            && matches!(&store.backend, Backend::Cluster(settings) if settings.cluster == id)
+        {
+            let problem = format!("The cluster {id} must stay protected");
+            require_no_protected_keys(records, &store.full_name(), &problem)?;
+        }
+    }
+    Ok(None)
 }
 
 fn key_name(write: &Write<'_>) -> Result<KeyName, Failure> {
@@ -170,12 +227,14 @@ fn key_name(write: &Write<'_>) -> Result<KeyName, Failure> {
     })
 }
 
-fn effect(key: &KeyName, version: u64, words: String) -> Effect {
-    Effect {
+fn impact(key: &KeyName, words: String) -> Impact {
+    let components = [key.account.as_str(), key.region.as_str(), key.id.as_str()];
+    Impact {
         account: key.account,
         protected_id: Some(key.id.as_str().to_owned()),
         arn: key.arn(),
-        version: version.to_string(),
+        row: Name::new(Table::Keys, &components.map(str::as_bytes)),
         words,
+        details: Vec::new(),
     }
 }

@@ -96,7 +96,7 @@ fn refusal(error: &PolicyError) -> Refusal {
 
 /// Sets the condition key kms:PolicyName. It defaults to `default`, the only name that a policy
 /// has.
-fn name_key<'i>(name: Option<&'i PolicyNameType>, keys: &mut Keys<'i>) {
+pub(crate) fn name_key<'i>(name: Option<&'i PolicyNameType>, keys: &mut Keys<'i>) {
     let name = name.map_or(DEFAULT_NAME, PolicyNameType::as_str);
     keys.one("kms:policyname", name);
 }

@@ -1,4 +1,8 @@
 //! ProtectKey and UnprotectKey of Strongroom's own API. `guards` decides what a protection covers.
+//!
+//! INVARIANT: the HSM cluster of a protected key is protected. A commit that makes a protected key
+//! depend on a cluster renews the cluster's protection. A commit that relies on there being no such
+//! key reads that protection before it looks, so that two concurrent ones conflict.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{KeyProtectionRequest, ProtectionResponse};
@@ -10,8 +14,12 @@ use strongroom_core::protection::Protection;
 use strongroom_core::storage::key::{CHANGEABLE, Key};
 use strongroom_core::storage::repository::{Changes, KeyStoreName, Repository};
 
+use crate::policies::name_key;
 use crate::queries::KeyStoreQueries;
-use crate::records::Backend;
+use crate::records::{Backend, KeyStoreRecord};
+
+/// The most keys that a refusal names.
+const NAMED_KEYS_MAX: usize = 10;
 
 /// Protects a key together with its related multi-Region keys.
 pub struct ProtectKey;
@@ -25,21 +33,22 @@ impl Operation for ProtectKey {
     }
 
     fn condition_keys<'i>(_: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
-        keys.one("kms:policyname", "default");
+        name_key(None, keys);
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
         let (records, key) = (&request.core().records, request.key()?);
         let (arn, now) = (protected_arn(key), request.env().clock.now());
         let protection = Protection::of_key(records, &key.name)?;
-        if let Some(mut changes) = protection.begin(records, arn.clone(), now)? {
+        let begun = protection.begin(records, arn.clone(), now)?;
+        // A restore can leave a protected key in a cluster that is not, which is no success.
+        let mut changes = require_protected_store(records, key, begun.unwrap_or_default())?;
+        if !protection.is_intact() {
             for key in related(records, key)? {
                 require_lasting(&key)?;
                 changes = changes.relying_on_key(&key);
             }
-            request
-                .commit(require_protected_store(records, key, changes)?)
-                .await?;
+            request.commit(changes).await?;
         }
         Ok(ProtectionResponse { arn: arn.into() })
     }
@@ -57,7 +66,7 @@ impl Operation for UnprotectKey {
     }
 
     fn condition_keys<'i>(_: &'i Self::Input, _: usize, keys: &mut Keys<'i>) {
-        keys.one("kms:policyname", "default");
+        name_key(None, keys);
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<Self::Output, Failure> {
@@ -121,7 +130,7 @@ fn require_protected_store(
         return Err(refuse_with(KmsException::UnsupportedOperation, text));
     };
     let cluster = Protection::of(records, key.name.account, &settings.cluster)?;
-    if !cluster.is_on() {
+    if !cluster.is_intact() {
         let text = format!(
             "The material of {} is in an HSM cluster that one person can delete. Protect that \
              first: `strongroom key protect --cluster {}`.",
@@ -130,5 +139,68 @@ fn require_protected_store(
         return Err(refuse_with(KmsException::KmsInvalidState, text));
     }
     let changes = changes.relying_on(store.name.store_name(), store.version);
-    Ok(cluster.relied_on_by(changes))
+    Ok(cluster.renewed_by(changes))
+}
+
+/// Refuses an update that moves protected keys to a cluster that is not protected.
+pub(crate) fn require_protected_destination(
+    records: &Repository,
+    old: &KeyStoreRecord,
+    new: &KeyStoreRecord,
+    changes: Changes,
+) -> Result<Changes, Failure> {
+    let (from, to) = match (&old.backend, &new.backend) {
+        (Backend::Cluster(from), Backend::Cluster(to)) if from.cluster != to.cluster => (from, to),
+        _ => return Ok(changes),
+    };
+    let destination = Protection::of(records, new.account, &to.cluster)?;
+    if destination.is_intact() {
+        return Ok(destination.renewed_by(changes));
+    }
+    let source = Protection::of(records, old.account, &from.cluster)?;
+    let problem = format!(
+        "The new cluster needs `strongroom key protect --cluster {}`",
+        to.cluster
+    );
+    require_no_protected_keys(records, &old.full_name(), &problem)?;
+    // The gate itself relies on a protection that is absent.
+    Ok(match source.is_on() {
+        true => source.relied_on_by(changes),
+        false => changes,
+    })
+}
+
+/// Refuses with `problem` and the IDs of the protected keys in `store`, if it has any.
+pub(crate) fn require_no_protected_keys(
+    records: &Repository,
+    store: &KeyStoreName,
+    problem: &str,
+) -> Result<(), Failure> {
+    let (mut protected, mut after) = (Vec::new(), None);
+    loop {
+        let page = records.list_key_store_keys(store, after.as_ref())?;
+        for entry in page.records {
+            if Protection::of(records, store.account, entry.key.as_str())?.is_on() {
+                protected.push(entry.key.as_str().to_owned());
+            }
+        }
+        after = page.next;
+        if after.is_none() || protected.len() > NAMED_KEYS_MAX {
+            break;
+        }
+    }
+    if protected.is_empty() {
+        return Ok(());
+    }
+    if protected.len() > NAMED_KEYS_MAX {
+        protected.truncate(NAMED_KEYS_MAX);
+        protected.push("and others".to_owned());
+    }
+    let text = format!(
+        "{problem}, because the key store {} has protected keys: {}. To do without that, run \
+         `strongroom key unprotect` for each of them first.",
+        store.id,
+        protected.join(", ")
+    );
+    Err(refuse_with(KmsException::Validation, text))
 }

@@ -10,7 +10,7 @@ use strongroom_base::id::AccountId;
 use strongroom_crypto::digest::sha256;
 use strongroom_store::{Expect, Name, ServiceTable, Table};
 
-use super::guard::{Effect, Write};
+use super::guard::{Impact, Write};
 use crate::failure::{Failure, refuse_with};
 use crate::storage::records::{ApproverRecord, ApproversRecord, Stored};
 use crate::storage::repository::{Changes, Repository};
@@ -148,15 +148,15 @@ pub(super) fn signer<'r>(
 }
 
 /// Every change that a call makes to the approvers needs their approval.
-pub(super) fn guard(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
+pub(super) fn guard(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let account = write.component(0)?;
-    let old = require(&write.core.records, account)?;
     let new = write.written::<ApproversRecord>()?;
-    Ok(Some(Effect {
+    Ok(Some(Impact {
         account,
         protected_id: None,
         arn: format!("arn:aws:strongroom::{account}:approvers"),
-        version: old.version.to_string(),
+        row: write.name.clone(),
+        details: Vec::new(),
         words: format!(
             "Change the approvers. Protected resources then need {}.",
             new.as_ref().map_or("no approval".to_owned(), in_words)

@@ -2,26 +2,35 @@
 //! operation, so no operation or port can forget it.
 
 use serde_json::json;
+use strongroom_approval::Field;
 use strongroom_audit::Value;
 use strongroom_base::id::Region;
 use strongroom_crypto::digest::sha256;
-use strongroom_store::Table;
+use strongroom_store::{Name, Table};
 
-use super::guard::{Effect, Guard, Write};
+use super::guard::{Guard, Impact, Write};
 use super::proposal::Proposal;
 use super::requests::{self, Approval};
 use super::{PROTECTIONS, Protection, approvers};
 use crate::failure::{Cause, Failure};
 use crate::identity::Caller;
 use crate::operation::Op;
-use crate::storage::records::Millis;
-use crate::storage::repository::Changes;
+use crate::storage::key::KeyName;
+use crate::storage::records::{ProtectionRecord, RowStateRecord};
+use crate::storage::repository::{Changes, Repository};
 use crate::unsealed::Core;
+use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
 /// The guards of the tables that this module owns.
 const OWN_GUARDS: [(Table, Guard); 2] = [
-    (PROTECTIONS, ended_protection),
-    (approvers::APPROVERS, approvers::guard),
+    (
+        PROTECTIONS,
+        Guard {
+            impact: ended_protection,
+            version: protection_version,
+        },
+    ),
+    (approvers::APPROVERS, Guard::new(approvers::guard)),
 ];
 
 /// The call that wants to commit.
@@ -37,13 +46,14 @@ pub(crate) struct Attempt<'a> {
 /// What a commit does to protected resources.
 #[derive(Default)]
 pub(crate) struct Findings {
-    /// Each effect, with the time at which the protection of its resource began.
-    effects: Vec<(Effect, Option<Millis>)>,
-    /// Whether a record has changed since the call read it, which makes its effects meaningless.
+    impacts: Vec<Impact>,
+    /// For each impact, the state of its resource, and then that of any protection.
+    basis: Vec<RowStateRecord>,
+    /// Whether a record has changed since the call read it, which makes its impacts meaningless.
     is_outdated: bool,
 }
 
-/// Finds the effects of `changes` that need approval. The returned changes conflict if a resource
+/// Finds the impacts of `changes` that need approval. The returned changes conflict if a resource
 /// becomes protected before they are committed.
 pub(crate) fn examine(
     core: &Core,
@@ -51,19 +61,21 @@ pub(crate) fn examine(
 ) -> Result<(Changes, Option<Findings>), Failure> {
     let (mut findings, mut unprotected) = (Findings::default(), Vec::new());
     for (name, expect, bytes) in changes.writes() {
-        let guards = OWN_GUARDS.into_iter().chain(core.catalog.guards());
-        for (_, guard) in guards.filter(|(table, _)| *table == name.table()) {
-            let Some(effect) = guard(&Write { core, name, bytes })? else {
+        for (_, guard) in guards(core).filter(|(table, _)| *table == name.table()) {
+            let Some(impact) = (guard.impact)(&Write { core, name, bytes })? else {
                 continue;
             };
-            let id = effect.protected_id.as_deref();
-            let protection = id.map(|id| Protection::of(&core.records, effect.account, id));
+            let id = impact.protected_id.as_deref();
+            let protection = id.map(|id| Protection::of(&core.records, impact.account, id));
             match protection.transpose()? {
                 Some(protection) if !protection.is_on() => unprotected.push(protection),
                 protection => {
+                    findings.basis.push(state_of(core, &impact.row)?);
+                    if let Some(protection) = protection {
+                        findings.basis.push(state_of(core, &protection.row)?);
+                    }
                     findings.is_outdated |= !core.records.is_as_expected(name, expect)?;
-                    let since = protection.and_then(|on| on.record).map(|on| on.since);
-                    findings.effects.push((effect, since));
+                    findings.impacts.push(impact);
                 }
             }
         }
@@ -72,7 +84,7 @@ pub(crate) fn examine(
     let changes = unprotected
         .iter()
         .fold(changes, |changes, absent| absent.relied_on_by(changes));
-    Ok((changes, Some(findings).filter(|it| !it.effects.is_empty())))
+    Ok((changes, Some(findings).filter(|it| !it.impacts.is_empty())))
 }
 
 /// Returns the approval of `attempt`, complete or not. If there is none, it files a request first.
@@ -86,16 +98,38 @@ pub(crate) async fn approval(
         core.records.wait_for_commits().await;
         return Err(Failure::Conflict);
     }
-    requests::find_or_file(core, &proposal(&attempt, &findings.effects)?).await
+    requests::find_or_file(core, &proposal(&attempt, &findings)?).await
 }
 
-fn proposal(
-    attempt: &Attempt<'_>,
-    effects: &[(Effect, Option<Millis>)],
-) -> Result<Proposal, Failure> {
-    let all = || effects.iter().map(|(effect, _)| effect);
+/// Returns whether a row is known to have left the state in which a request was filed.
+pub(super) fn has_changed(core: &Core, state: &RowStateRecord) -> bool {
+    let components = Vec::from_iter(state.components.iter().map(|one| one.as_slice()));
+    let found = guards(core).find(|(table, _)| table.number() == state.table);
+    found.is_some_and(|(table, guard)| {
+        let version = (guard.version)(&core.records, &Name::new(table, &components));
+        version.is_ok_and(|version| version != state.version)
+    })
+}
+
+/// Returns the guards of all tables. The first guard of a table decides the versions of its rows.
+fn guards(core: &Core) -> impl Iterator<Item = (Table, Guard)> {
+    OWN_GUARDS.into_iter().chain(core.catalog.guards())
+}
+
+fn state_of(core: &Core, row: &Name) -> Result<RowStateRecord, Failure> {
+    let found = guards(core).find(|(table, _)| *table == row.table());
+    let (table, guard) = found.ok_or(Cause::Invariant("a protected row has no guard"))?;
+    Ok(RowStateRecord {
+        table: table.number(),
+        components: row.components().iter().cloned().map(Into::into).collect(),
+        version: (guard.version)(&core.records, row)?,
+    })
+}
+
+fn proposal(attempt: &Attempt<'_>, findings: &Findings) -> Result<Proposal, Failure> {
+    let all = || findings.impacts.iter();
     let first = all().next();
-    let first = first.filter(|first| all().all(|effect| effect.account == first.account));
+    let first = first.filter(|first| all().all(|impact| impact.account == first.account));
     let first = first.ok_or(Cause::Invariant("a change needs two accounts' approval"))?;
 
     let arguments = attempt.parameters.map(serde_json::to_value).transpose();
@@ -109,17 +143,18 @@ fn proposal(
     let caller = attempt.caller.principal_arn();
     let caller_id = attempt.caller.user_id.split(':').next();
     let operation = format!("{}:{}", attempt.op.service.action_prefix, attempt.op.name);
-    let states = effects.iter().map(|(effect, since)| {
-        let since = since.map(|since| since.0);
-        json!([effect.arn, effect.version, effect.words, since])
-    });
+    let changes = all().map(|impact| json!([impact.arn, impact.words]));
+    let versions = findings.basis.iter().map(|state| &state.version);
+    let mut details = labels(attempt, first)?;
+    details.extend(all().flat_map(|impact| impact.details.iter().cloned()));
     let binding = json!([
         operation,
         attempt.region.as_str(),
         arguments,
         caller,
         caller_id,
-        Vec::from_iter(states),
+        Vec::from_iter(changes),
+        Vec::from_iter(versions),
     ]);
     Ok(Proposal {
         account: first.account,
@@ -128,26 +163,60 @@ fn proposal(
         caller: caller.to_owned(),
         operation,
         resource: first.arn.clone(),
-        version: first.version.clone(),
-        summary: Vec::from_iter(all().map(|effect| effect.words.as_str())).join(" "),
+        basis: findings.basis.clone(),
+        details,
+        summary: Vec::from_iter(all().map(|impact| impact.words.as_str())).join(" "),
         arguments,
     })
 }
 
-fn ended_protection(write: &Write<'_>) -> Result<Option<Effect>, Failure> {
-    if write.bytes.is_some() {
+/// Returns the aliases and the description by which people know the key, if the resource is one.
+///
+/// The aliases are not part of the binding. One person can move them at any time, so binding them
+/// would prove nothing, and Terraform deletes and recreates them between two runs.
+fn labels(attempt: &Attempt<'_>, impact: &Impact) -> Result<Vec<Field>, Failure> {
+    let Some(id) = impact.protected_id.as_ref().and_then(|id| id.parse().ok()) else {
+        return Ok(Vec::new());
+    };
+    let records = &attempt.core.records;
+    let name = KeyName {
+        account: impact.account,
+        region: attempt.region.clone(),
+        id,
+    };
+    let Some(key) = records.key_record(&name)? else {
+        return Ok(Vec::new());
+    };
+    let aliases = records.list_key_aliases(&name, None, ALIASES_PER_KEY_MAX)?;
+    let mut aliases = Vec::from_iter(aliases.records.into_iter().map(|alias| alias.name));
+    aliases.sort();
+    Ok(vec![
+        ("Aliases", aliases.join(", ")),
+        ("Description", key.description),
+    ])
+}
+
+/// A protection is the same for as long as it lasts, however often it is renewed.
+fn protection_version(records: &Repository, row: &Name) -> Result<String, Failure> {
+    let (_, record) = records.read_replaceable::<ProtectionRecord>(row)?;
+    Ok(record.map_or(0, |record| record.since.0).to_string())
+}
+
+fn ended_protection(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
+    if !write.is_deletion() {
         return Ok(None);
     }
     let (account, id): (_, String) = (write.component(0)?, write.component(1)?);
     let record = Protection::of(&write.core.records, account, &id)?.record;
     let arn = record.as_ref().map_or(&id, |record| &record.arn).clone();
-    Ok(Some(Effect {
+    Ok(Some(Impact {
         account,
         words: format!(
             "End the protection of {arn}. One person can then destroy it, with every key in it \
              and everything that is encrypted under it."
         ),
-        version: record.map_or(0, |record| record.since.0).to_string(),
+        row: write.name.clone(),
+        details: Vec::new(),
         protected_id: Some(id),
         arn,
     }))

@@ -1,41 +1,78 @@
 //! How a service tells the gate which writes to its tables need approval.
 
+use strongroom_approval::Field;
 use strongroom_base::id::AccountId;
-use strongroom_store::Name;
+use strongroom_store::{Expect, Name};
 
 use crate::failure::{Cause, Failure};
 use crate::storage::records::{Record, Stored};
+use crate::storage::repository::Repository;
 use crate::unsealed::Core;
 
-/// Compares one write with the stored record, and returns its effect if a protection covers that.
-///
-/// It must not depend on the time or on random values, because the repeated call has to give the
-/// same result.
-pub type Guard = fn(&Write<'_>) -> Result<Option<Effect>, Failure>;
+/// The rules for one table.
+#[derive(Clone, Copy)]
+pub struct Guard {
+    /// Compares one write with the stored record, and returns its impact if a protection covers
+    /// that. It fails for a write that no approval can allow.
+    pub impact: Judge,
+    /// Identifies the present state of a row. The mere use of its resource must not change this.
+    pub version: fn(&Repository, &Name) -> Result<String, Failure>,
+}
+
+/// See [`Guard::impact`].
+pub type Judge = fn(&Write<'_>) -> Result<Option<Impact>, Failure>;
+
+impl Guard {
+    /// Returns the guard of a table in which every write of a row changes its resource.
+    pub const fn new(impact: Judge) -> Self {
+        Self {
+            impact,
+            version: row_version,
+        }
+    }
+}
+
+fn row_version(records: &Repository, row: &Name) -> Result<String, Failure> {
+    Ok(match records.current_expectation(row)? {
+        Expect::At(version) => version.to_string(),
+        Expect::Absent => "0".to_owned(),
+    })
+}
 
 /// One row that a call is about to write or delete.
 pub struct Write<'w> {
     /// The state before the commit.
     pub core: &'w Core,
-    pub(super) name: &'w Name,
+    /// The name of the row.
+    pub name: &'w Name,
     pub(super) bytes: Option<&'w [u8]>,
 }
 
 /// A change that needs approval if its resource is protected.
-pub struct Effect {
+///
+/// Only `details` may depend on the time or on random values, because the repeated call has to give
+/// the same result.
+pub struct Impact {
     /// The account that owns the resource.
     pub account: AccountId,
     /// The ID of the key or cluster whose protection applies. `None` if it always needs approval.
     pub protected_id: Option<String>,
     /// The ARN of the resource that changes.
     pub arn: String,
-    /// Identifies the present state of the resource. Its mere use must not change this.
-    pub version: String,
+    /// The row of the resource, in a table that has a guard. A change of it ends the request.
+    pub row: Name,
     /// What happens, as one or more sentences for the approvers.
     pub words: String,
+    /// Further lines for the approvers, which follow from the arguments of the call.
+    pub details: Vec<Field>,
 }
 
 impl Write<'_> {
+    /// Returns whether the row is deleted.
+    pub fn is_deletion(&self) -> bool {
+        self.bytes.is_none()
+    }
+
     /// Returns the new record, or `None` if the row is deleted.
     pub fn written<R: Record>(&self) -> Result<Option<R>, Failure> {
         Ok(self.bytes.map(R::from_bytes).transpose()?)

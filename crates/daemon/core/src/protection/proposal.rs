@@ -7,6 +7,7 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Random, UnixMillis};
 
 use crate::failure::{Failure, refuse_with};
+use crate::storage::records::RowStateRecord;
 
 /// A refused call, as the gate describes it.
 pub(super) struct Proposal {
@@ -17,7 +18,8 @@ pub(super) struct Proposal {
     pub caller: String,
     pub operation: String,
     pub resource: String,
-    pub version: String,
+    pub basis: Vec<RowStateRecord>,
+    pub details: Vec<Field>,
     pub summary: String,
     pub arguments: Value,
 }
@@ -34,13 +36,17 @@ impl Proposal {
             ("Request", id.to_owned()),
             ("Change", self.summary.clone()),
             ("Resource", self.resource.clone()),
-            ("Resource version", self.version.clone()),
+        ];
+        fields.extend(self.details.iter().cloned());
+        let version = self.basis.first().map(|state| state.version.clone());
+        fields.extend([
+            ("Resource version", version.unwrap_or_default()),
             ("Caller", self.caller.clone()),
             (
                 "Operation",
                 format!("{} in {}", self.operation, self.region),
             ),
-        ];
+        ]);
         for (name, value) in self.arguments.as_object().into_iter().flatten() {
             let policy = value.as_str().filter(|_| name == "policy");
             match policy.and_then(|text| serde_json::from_str(text).ok()) {

@@ -11,8 +11,8 @@ use strongroom_base::hex;
 use strongroom_base::id::AccountId;
 use strongroom_store::{Expect, Name, ServiceTable, Table};
 
-use super::approvers;
 use super::proposal::Proposal;
+use super::{approvers, gate};
 use crate::audit::server_events;
 use crate::failure::{Failure, refuse_with};
 use crate::storage::records::{ApprovalRequestRecord, ApproversRecord, Stored};
@@ -56,8 +56,8 @@ impl Approval {
             .ok_or_else(|| {
                 let text = format!(
                     "The account has no pending request {id}. It was used or withdrawn, has \
-                     expired, or ended with a change of the approvers. Repeat the refused call to \
-                     get a new request."
+                     expired, or ended with a change of its resource or of the approvers. Repeat \
+                     the refused call to get a new request."
                 );
                 refuse_with(KmsException::NotFound, text)
             })
@@ -183,6 +183,7 @@ fn new_record(
         created: now.into(),
         expires: request.expires().into(),
         signers: Vec::new(),
+        basis: proposal.basis.clone(),
     })
 }
 
@@ -247,7 +248,9 @@ fn is_pending(
     request: &ApprovalRequestRecord,
     approvers: &Stored<ApproversRecord>,
 ) -> bool {
-    request.approvers_version == approvers.version && core.access_time() < request.expires.into()
+    request.approvers_version == approvers.version
+        && core.access_time() < request.expires.into()
+        && !request.basis.iter().any(|row| gate::has_changed(core, row))
 }
 
 /// Returns all readable requests of `account`, oldest first.

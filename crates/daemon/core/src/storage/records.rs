@@ -54,7 +54,9 @@ pub use oidc_providers::{
     AddedProviderRecord, ConfiguredProvidersRecord, OidcKeySetRecord, OidcProviderRecord,
     ProviderKeys,
 };
-pub use protection::{ApprovalRequestRecord, ApproverRecord, ApproversRecord, ProtectionRecord};
+pub use protection::{
+    ApprovalRequestRecord, ApproverRecord, ApproversRecord, ProtectionRecord, RowStateRecord,
+};
 pub use secret_fields::{SecretBytes, SecretText};
 pub(crate) use series::SeriesRecord;
 pub use series::{

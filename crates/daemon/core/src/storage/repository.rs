@@ -655,7 +655,12 @@ impl Repository {
 
     /// Returns whether a write of `name` would meet its precondition now.
     pub(crate) fn is_as_expected(&self, name: &Name, expect: Expect) -> Result<bool, Failure> {
-        Ok(self.store.expect_current(name)? == expect)
+        Ok(self.current_expectation(name)? == expect)
+    }
+
+    /// Returns the precondition that the row meets now, even if its record is damaged.
+    pub(crate) fn current_expectation(&self, name: &Name) -> Result<Expect, Failure> {
+        Ok(self.store.expect_current(name)?)
     }
 
     /// Waits until the commits in progress have invalidated the caches.

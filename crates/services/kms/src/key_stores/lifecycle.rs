@@ -18,6 +18,7 @@ use strongroom_store::Expect;
 
 use super::rules::{find, lock_stores, require_state};
 use super::settings;
+use crate::protection::require_protected_destination;
 use crate::queries::{KeyStore, KeyStoreQueries, KeyStoreWrites};
 use crate::records::ConnectionState::{Connected, Disconnected};
 use crate::records::KeyStoreRecord;
@@ -102,6 +103,8 @@ impl Operation for UpdateCustomKeyStore {
         }
         record.backend = settings::update(call, input, &store, &others).await?;
         let changes = Changes::default().put_key_store(Expect::At(store.version), &record);
+        let records = &call.core.records;
+        let changes = require_protected_destination(records, &store.record, &record, changes)?;
         request.commit(changes).await?;
         Ok(UpdateCustomKeyStoreResponse::default())
     }

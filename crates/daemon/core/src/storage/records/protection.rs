@@ -1,5 +1,6 @@
 //! The stored form of protections, approvers and approval requests. All exist since stored version 5.
 
+use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 use strongroom_base::id::AccountId;
 
@@ -80,4 +81,21 @@ pub struct ApprovalRequestRecord {
     /// The names of the approvers whose signatures were verified.
     #[n(11)]
     pub signers: Vec<String>,
+    /// The resources and protections as they were. A change of one of them ends the request.
+    #[n(12)]
+    pub basis: Vec<RowStateRecord>,
+}
+
+/// The state of a row when a request was filed.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RowStateRecord {
+    /// The number of its table.
+    #[n(0)]
+    pub table: u8,
+    /// The components of its name.
+    #[n(1)]
+    pub components: Vec<ByteVec>,
+    /// Its version according to the guard of its table.
+    #[n(2)]
+    pub version: String,
 }
