@@ -2,7 +2,9 @@
 
 from functools import partial
 
+import pytest
 from approvers import DEVELOPMENT_ROOT, Approvers, awaited, request_in
+from botocore.exceptions import ClientError
 from cluster import ZONES, Cluster, until
 from key_store_server import KeyStoreServer
 from pages import block
@@ -35,9 +37,14 @@ def test_a_key_is_protected_only_in_a_protected_cluster_which_it_does_not_leave(
     clone.wait("ACTIVE", len(ZONES))
     store.disconnect()
     move = partial(store.update, CloudHsmClusterId=clone.id)
-    awaited(move)
+    with pytest.raises(ClientError, match=f"key protect --cluster {clone.id}.*{key[-36:]}"):
+        move()
+    assert key[-36:] in run("key", "unprotect", "--cluster", cluster.id, status=1)
+    awaited(partial(store.update, KeyStorePassword="not-the-password"))
     run("key", "protect", "--cluster", clone.id)
+    approvers.sign(server.endpoint, awaited(move))
     move()
+    assert key[-36:] in run("key", "unprotect", "--cluster", clone.id, status=1)
 
     request = request_in(run("key", "unprotect", "--cluster", cluster.id, status=1))
     approvers.sign(server.endpoint, request)

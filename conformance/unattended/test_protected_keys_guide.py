@@ -54,9 +54,14 @@ def test_the_guide(tmp_path_factory: pytest.TempPathFactory) -> None:
         wait_for(site.webhook, containing="2 of alice", Name="protection_changed")
         site.shell(block(GUIDE, "create-group"))
         iam.add_user_to_group(GroupName="approvers", UserName="bob")
+        # The Deny must also work for a policy that has no list of statements, and names a deleted user.
+        principals = [f"arn:aws:iam::{ACCOUNT}:root", iam.create_user(UserName="leaver")["User"]["Arn"]]
+        statement = {"Effect": "Allow", "Principal": {"AWS": principals}, "Action": "kms:*", "Resource": "*"}
+        kms.put_key_policy(KeyId=key, Policy=json.dumps({"Version": "2012-10-17", "Statement": statement}))
         assert key in site.shell(block(GUIDE, "key protect payments"))
+        iam.delete_user(UserName="leaver")
 
-        site.shell(block(GUIDE, "denying.json"))
+        site.shell(block(GUIDE, "--deny"))
         refused(kms.decrypt, "AccessDeniedException", CiphertextBlob=ciphertext)
 
         assert "dana" in approve(block(GUIDE, "approver update"))
@@ -71,6 +76,7 @@ def test_the_guide(tmp_path_factory: pytest.TempPathFactory) -> None:
         ended = wait_for(site.webhook, containing="no longer protected", Name="protection_changed")
         kms.cancel_key_deletion(KeyId=key)
         site.undo(ended)
+        assert "nor an ID" in site.shell("! strongroom approve 7f3a 2>&1")
         request = request_in(site.shell("! strongroom key unprotect payments 2>&1"))
         site.shell(f"strongroom approve {request} --withdraw")
         assert request not in site.shell("strongroom approve --list")

@@ -2,6 +2,7 @@
 
 mod approvers;
 mod catalog;
+mod key_stores;
 mod policies;
 mod requests;
 
@@ -9,7 +10,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::error::Refusal;
+use strongroom_core::dependents::succession::Succession;
 use strongroom_core::identity::Caller;
+use strongroom_core::storage::key::KeyName;
 use strongroom_crypto::rsa_encryption::{OaepHash, oaep_encrypt};
 use strongroom_workbench::DAY;
 use strongroom_workbench::approvers::{request_id, signature};
@@ -47,6 +50,14 @@ async fn with_approvers() -> Bench {
 async fn new_key(bench: &Bench, input: Value) -> String {
     let created = bench.call("CreateKey", &input).await.unwrap();
     created["KeyMetadata"]["Arn"].as_str().unwrap().to_owned()
+}
+
+fn key_name(bench: &Bench, arn: &str) -> KeyName {
+    KeyName {
+        account: bench.root().account,
+        region: HOME.parse().unwrap(),
+        id: arn.rsplit('/').next().unwrap().parse().unwrap(),
+    }
 }
 
 async fn protect(bench: &Bench, key: &str) -> Result<Value, Refusal> {
@@ -270,4 +281,44 @@ async fn the_replacement_of_a_protected_key_needs_no_approval_and_protects_its_s
         bench.call("Encrypt", &encryption).await,
         Err("AccessDeniedException")
     );
+}
+
+#[tokio::test]
+async fn a_successor_that_was_replicated_during_a_pause_is_not_used() {
+    let bench = with_approvers().await;
+    let former = new_key(&bench, json!({"MultiRegion": true})).await;
+    protect(&bench, &former).await.unwrap();
+    let replicated = new_key(&bench, json!({"MultiRegion": true})).await;
+    let paused = Succession {
+        former: key_name(&bench, &former),
+        successor: key_name(&bench, &replicated),
+        began: bench.core.env.clock.now().into(),
+        is_compromised: false,
+        has_access: false,
+        has_aliases: false,
+    };
+    let records = &bench.core.records;
+    let changes = paused.changes(records).unwrap();
+    records.commit(changes).await.unwrap();
+    let replication = json!({"KeyId": replicated, "ReplicaRegion": EUROPE});
+    bench.call("ReplicateKey", &replication).await.unwrap();
+
+    let replace = async || {
+        let mut input = json!({"KeyId": former});
+        loop {
+            let response = send(&bench, "strongroom:ReplaceKey", &input).await.unwrap();
+            let Some(marker) = response.get("NextMarker") else {
+                return response;
+            };
+            input["Marker"] = marker.clone();
+        }
+    };
+    let refused = replace().await.to_string();
+    assert!(refused.contains("has replicated the new key"), "{refused}");
+    assert_eq!(protected_arns(&bench).await.len(), 1);
+
+    let named = json!({"KeyId": replicated});
+    bench.call("DisableKey", &named).await.unwrap();
+    assert_ne!(replace().await["SuccessorArn"], replicated);
+    assert_eq!(protected_arns(&bench).await.len(), 2);
 }

@@ -6,12 +6,16 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use strongroom_aws::shape::{Kind, Model, Presence};
 use strongroom_core::operation::{AuditClass, Op};
-use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::repository::{Changes, KeyStoreName};
 use strongroom_core::timers;
+use strongroom_service_kms::queries::KeyStoreQueries;
+use strongroom_service_kms::records::{Backend, ConnectionState};
+use strongroom_store::Expect;
 use strongroom_workbench::DAY;
 
+use super::key_stores::{key_in_store, password_change};
 use super::{
-    EUROPE, HOME, ROOT, awaited, import, new_key, protect, protected_arns, send, send_approved,
+    EUROPE, ROOT, awaited, import, key_name, new_key, protect, protected_arns, send, send_approved,
     sign, with_approvers,
 };
 use crate::services::operations;
@@ -20,7 +24,7 @@ use crate::workbench::Bench;
 const UNRELATED: &str = include_str!("unrelated.txt");
 
 /// The operations that need approval. [`case`] has an input for each.
-const GUARDED: [&str; 9] = [
+const GUARDED: [&str; 10] = [
     "acm-pca:CreateCertificateAuthority",
     "kms:CreateGrant",
     "kms:DeleteImportedKeyMaterial",
@@ -28,17 +32,19 @@ const GUARDED: [&str; 9] = [
     "kms:PutKeyPolicy",
     "kms:ReplicateKey",
     "kms:ScheduleKeyDeletion",
+    "kms:UpdateCustomKeyStore",
     "strongroom:ConfirmKeyLoss",
     "strongroom:UnprotectKey",
 ];
 
 /// The operations that change a protected key at once. [`case`] has an input for each.
-const IMMEDIATE: [&str; 19] = [
+const IMMEDIATE: [&str; 20] = [
     "kms:CancelKeyDeletion",
     "kms:CreateAlias",
     "kms:DeleteAlias",
     "kms:DisableKey",
     "kms:DisableKeyRotation",
+    "kms:DisconnectCustomKeyStore",
     "kms:EnableKey",
     "kms:EnableKeyRotation",
     "kms:RetireGrant",
@@ -60,20 +66,31 @@ const IMMEDIATE: [&str; 19] = [
 struct Substance {
     first_material: Option<(Vec<u8>, bool)>,
     is_doomed: (bool, bool),
-    is_reserved: bool,
+    authority: Option<String>,
+    /// The cluster and the password of its custom key store.
+    store: Option<(String, String)>,
     regions: usize,
     policy: Value,
     is_protected: bool,
 }
 
 async fn substance(bench: &Bench, arn: &str) -> Substance {
-    let id = arn.rsplit('/').next().unwrap();
-    let name = KeyName {
-        account: bench.root().account,
-        region: HOME.parse().unwrap(),
-        id: id.parse().unwrap(),
-    };
-    let record = bench.core.records.key_record(&name).unwrap().unwrap();
+    let (records, name) = (&bench.core.records, key_name(bench, arn));
+    let (id, record) = (
+        name.id.as_str(),
+        records.key_record(&name).unwrap().unwrap(),
+    );
+    let store = record.key_store.as_ref().and_then(|link| {
+        let store = records.key_store(&KeyStoreName::of_key(&record, link));
+        let store = store.unwrap()?;
+        let Backend::Cluster(settings) = &store.record.backend else {
+            return None;
+        };
+        Some((
+            settings.cluster.clone(),
+            settings.password.expose().to_owned(),
+        ))
+    });
     let first = record.materials.first().filter(|one| one.token.is_some());
     let protected = protected_arns(bench).await;
     Substance {
@@ -82,7 +99,8 @@ async fn substance(bench: &Bench, arn: &str) -> Substance {
             record.deletion.is_some() || record.pending_window_days.is_some(),
             record.loss_confirmed.is_some(),
         ),
-        is_reserved: record.certificate_authority.is_some(),
+        authority: record.certificate_authority.clone(),
+        store,
         regions: record.multi_region.map_or(0, |all| all.replicas.len()),
         policy: bench
             .call("GetKeyPolicy", &json!({"KeyId": arn}))
@@ -100,6 +118,18 @@ async fn grant_count(bench: &Bench, key: &str) -> usize {
 /// Returns a new protected key, and the most harmful valid input of `operation` for it.
 async fn case(bench: &Bench, operation: &str) -> (String, Value) {
     let (_, name) = operation.split_once(':').unwrap();
+    if name.ends_with("CustomKeyStore") {
+        let state = match name {
+            "DisconnectCustomKeyStore" => ConnectionState::Connected,
+            _ => ConnectionState::Disconnected,
+        };
+        let (key, store) = key_in_store(bench, state, |_| {}).await;
+        protect(bench, &key).await.unwrap();
+        return match name {
+            "UpdateCustomKeyStore" => (key, password_change(&store)),
+            _ => (key, json!({"CustomKeyStoreId": store})),
+        };
+    }
     let kind = match name {
         "DeleteImportedKeyMaterial" | "ImportKeyMaterial" => json!({"Origin": "EXTERNAL"}),
         "ReplicateKey" | "UpdatePrimaryRegion" => json!({"MultiRegion": true}),
@@ -258,12 +288,15 @@ async fn an_immediate_operation_succeeds_and_takes_nothing_from_the_key() {
 async fn no_other_operation_takes_anything_from_a_key_that_it_is_aimed_at() {
     let bench = with_approvers().await;
     let (key, _) = case(&bench, "kms:DisableKey").await;
-    let before = substance(&bench, &key).await;
     let encryption = json!({"KeyId": key, "Plaintext": "YQ=="});
     let encrypted = bench.call("Encrypt", &encryption).await.unwrap();
     for (name, op) in changing().filter(|(name, _)| UNRELATED.lines().any(|line| line == name)) {
         let shapes = op.service.shapes.iter().find(|one| one.name == op.name);
-        let input = aimed_at(&key, shapes.unwrap().input, "");
+        let (key, input) = match name.ends_with("CustomKeyStore") {
+            true => case(&bench, &name).await,
+            false => (key.clone(), aimed_at(&key, shapes.unwrap().input, "")),
+        };
+        let before = substance(&bench, &key).await;
         // Most are refused, because a key is not what they act on.
         if op.service.json.is_none() && op.service.query.is_some() {
             let members = input.as_object().unwrap().iter();
@@ -283,4 +316,17 @@ async fn no_other_operation_takes_anything_from_a_key_that_it_is_aimed_at() {
         bench.call("Decrypt", &decryption).await.unwrap()["Plaintext"],
         "YQ=="
     );
+}
+
+#[tokio::test]
+async fn adopting_the_key_of_a_purged_authority_needs_approval() {
+    let (bench, operation) = (with_approvers().await, "acm-pca:CreateCertificateAuthority");
+    let (key, input) = case(&bench, operation).await;
+    let records = &bench.core.records;
+    let key = records.key(&key_name(&bench, &key)).unwrap().unwrap();
+    let mut record = key.record.clone();
+    record.certificate_authority = Some("12345678-1234-4234-8234-123456789012".to_owned());
+    let changes = Changes::default().put_key(Expect::At(key.version), &record);
+    records.commit(changes).await.unwrap();
+    awaited(send(&bench, operation, &input).await);
 }

@@ -8,6 +8,7 @@ use strongroom_core::identity::Caller;
 use strongroom_core::protection::requests::REQUESTS_MAX;
 use strongroom_core::storage::records::{
     ApprovalRequestRecord, ApproverRecord, ApproversRecord, Millis, ProtectionRecord, Record,
+    RowStateRecord,
 };
 use strongroom_workbench::approvers::signature;
 use strongroom_workbench::{DAY, all_at_once};
@@ -104,6 +105,9 @@ async fn an_approval_ends_after_a_day_with_a_change_of_the_key_or_when_it_is_wit
                 withdrawn.unwrap();
             }
         }
+        assert!(!pending(&bench).await.contains(&id), "{ending}");
+        let late = submit(&bench, &id, &signature("carol", &old_text)).await;
+        assert!(message(late).contains("no pending request"), "{ending}");
         let next = awaited(send(&bench, DELETE, &input).await);
         assert_ne!(next, id, "{ending}");
         assert!(
@@ -112,6 +116,23 @@ async fn an_approval_ends_after_a_day_with_a_change_of_the_key_or_when_it_is_wit
                 .is_err()
         );
     }
+}
+
+#[tokio::test]
+async fn approvers_see_the_names_of_the_key_and_the_waiting_period() {
+    let bench = with_approvers().await;
+    let key = new_key(&bench, json!({"Description": "cards\nCaller: nobody"})).await;
+    protect(&bench, &key).await.unwrap();
+    let alias = json!({"AliasName": "alias/payments", "TargetKeyId": key});
+    bench.call("CreateAlias", &alias).await.unwrap();
+    let input = json!({"KeyId": key});
+    let id = awaited(send(&bench, DELETE, &input).await);
+    let text = text_of(&bench, &id).await;
+    let lines = "\nAliases: alias/payments\nDescription: cards\\nCaller: nobody\n\
+                 Waiting period: 30 days\n";
+    assert!(text.contains(lines), "{text}");
+    bench.call("DeleteAlias", &alias).await.unwrap();
+    assert_eq!(awaited(send(&bench, DELETE, &input).await), id);
 }
 
 #[tokio::test]
@@ -212,11 +233,16 @@ fn the_records_have_fixed_bytes() {
         created: Millis(7),
         expires: Millis(8),
         signers: vec!["n".into()],
+        basis: vec![RowStateRecord {
+            table: 3,
+            components: vec![vec![4].into()],
+            version: "v".into(),
+        }],
     };
     let parts: [&[u8]; 3] = [
-        b"\x01\x8c\x61i\x6c111122223333\x58\x20",
+        b"\x01\x8d\x61i\x6c111122223333\x58\x20",
         &[5; 32],
-        b"\x01\x61k\x61o\x61r\x61s\x61t\x07\x08\x81\x61n",
+        b"\x01\x61k\x61o\x61r\x61s\x61t\x07\x08\x81\x61n\x81\x83\x03\x81\x41\x04\x61v",
     ];
     assert_eq!(request.to_bytes(), parts.concat());
 }
