@@ -64,7 +64,8 @@ pub(super) async fn advance(
         if run.successor.is_none() && checked == 0 {
             Box::pin(create(run, &access, &name)).await?;
         }
-        if is_replicated(run) || lacks_guardrail(run, &name)? {
+        let was_protected = is_protected(run, &name)?;
+        if is_replicated(run, &name)? || lacks_guardrail(run, &name)? {
             return Ok(Outcome::Failed);
         }
         let differences = differences(run, &access, &name).await?;
@@ -74,6 +75,10 @@ pub(super) async fn advance(
         }
         if let Some(outcome) = protect(run, checked).await? {
             return Ok(outcome);
+        }
+        // Somebody else can have changed the successor since the comparison, and then protected it.
+        if !was_protected && is_protected(run, &name)? {
+            return Ok(Outcome::Unfinished(checked));
         }
     }
     run.update(|record| record.has_access = true).await?;
@@ -86,10 +91,9 @@ pub(super) async fn advance(
 /// move of any data. The next round compares the keys again, and so finds any change that somebody
 /// made to the successor while it was unprotected.
 async fn protect(run: &mut Replacement<'_>, checked: usize) -> Result<Option<Outcome>, Failure> {
-    let is_protected =
-        |key: &Key| Protection::of_key(&run.call.core.records, &key.name).map(|it| it.is_on());
     let successor = run.successor.as_ref().map(|(key, _)| key.clone());
-    if !is_protected(&run.former)? || successor.as_deref().map_or(Ok(false), is_protected)? {
+    let has_protection = |key: &Key| is_protected(run, &key.name);
+    if !has_protection(&run.former)? || successor.as_deref().map_or(Ok(false), has_protection)? {
         return Ok(None);
     }
     let Some(successor) = successor.filter(|_| !run.is_rehearsal) else {
@@ -108,6 +112,10 @@ async fn protect(run: &mut Replacement<'_>, checked: usize) -> Result<Option<Out
             Outcome::Failed
         }
     }))
+}
+
+fn is_protected(run: &Replacement<'_>, key: &KeyName) -> Result<bool, Failure> {
+    Ok(Protection::of_key(&run.call.core.records, key)?.is_on())
 }
 
 /// Says which replacement this is, because the two keys of one are easily confused.
@@ -240,19 +248,19 @@ fn policy_for(access: &Access, former: &Key, successor: &KeyName) -> String {
 }
 
 /// A replica has its own policy and grants, which nobody has compared, confirmed or approved.
-fn is_replicated(run: &mut Replacement<'_>) -> bool {
-    let successor = run.successor.as_ref().map(|(key, _)| key);
-    let Some(key) = successor.filter(|key| key.has_replicas() || key.is_replica()) else {
-        return false;
-    };
+fn is_replicated(run: &mut Replacement<'_>, successor: &KeyName) -> Result<bool, Failure> {
+    let key = run.call.core.records.key(successor)?;
+    if !key.is_some_and(|key| key.has_replicas() || key.is_replica()) {
+        return Ok(false);
+    }
     let text = format!(
         "Somebody has replicated the new key, and a replica could decrypt the moved data under its \
          own policy. Run `strongroom key disable {}`, and repeat the replacement, which then creates \
          another key.",
-        key.name.id
+        successor.id
     );
     run.add_problem(text);
-    true
+    Ok(true)
 }
 
 /// Only an operator can change a guardrail, and only once the successor has an ID.
