@@ -20,6 +20,8 @@ const PIN: &str = "1234";
 const OBJECTS: u64 = 1000;
 /// The time for a search among as many keys as `--keys` specifies, in microseconds.
 const FIND_US_MAX: f64 = 1000.0;
+/// The share of the earlier build's rate that each operation must keep.
+const EARLIER_RATE_MIN: f64 = 0.97;
 /// For each operation of a turn. Short turns expose both modules to the same noise.
 const SECONDS: &str = "0.1";
 const TURNS_PER_ROUND: u64 = 4;
@@ -123,7 +125,7 @@ pub(crate) fn measure(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     Ok(findings)
 }
 
-/// Compares the HSM's signatures with those of the build in `--before`, through this build's library.
+/// Compares the HSM's operations with those of the build in `--before`, through this build's library.
 pub(crate) fn measure_before(lab: &mut Lab) -> Outcome<Vec<Finding>> {
     let start = |name, program: PathBuf| {
         let folder = lab.folder().join(name);
@@ -142,10 +144,16 @@ pub(crate) fn measure_before(lab: &mut Lab) -> Outcome<Vec<Finding>> {
         before.push(earlier.time(lab, round)?);
         after.push(current.time(lab, round)?);
     }
-    let signatures = [("p256_us", "P-256"), ("rsa2048_us", "RSA-2048")];
-    let findings = signatures.iter().map(|(name, key)| {
-        let what = format!("{key} signature: time / before");
-        of_base(what, &after, &before, name, Goal::AtMost(1.05))
+    let operations = [
+        ("gcm_us", "AES-256-GCM of 1 KiB"),
+        ("hmac_us", "HMAC-SHA-256 of 1 KiB"),
+        ("p256_us", "P-256 signature"),
+        ("rsa2048_us", "RSA-2048 signature"),
+    ];
+    let findings = operations.iter().map(|(name, operation)| {
+        // The figures are times, so the ratio of the rates has the earlier one on top.
+        let what = format!("{operation}: rate / before");
+        of_base(what, &before, &after, name, Goal::AtLeast(EARLIER_RATE_MIN))
     });
     findings.collect()
 }
