@@ -34,6 +34,8 @@ pub(crate) struct Object {
     pub(crate) sealed_key: Box<[u8]>,
     /// For a session object, the token key that it is a copy of, directly or through other copies.
     pub(crate) original: Option<NonZeroU64>,
+    /// For a session object, whether any chain of copies and derivations leads from a token key to it.
+    pub(crate) has_token_ancestor: bool,
 }
 
 impl Object {
@@ -57,6 +59,7 @@ impl Object {
             attributes: attributes.into(),
             sealed_key: sealed_key.into(),
             original: None,
+            has_token_ancestor: false,
         })
     }
 
@@ -72,6 +75,7 @@ impl Object {
             attributes: attributes.encode().into(),
             sealed_key: Box::default(),
             original: None,
+            has_token_ancestor: false,
         }
     }
 
@@ -83,6 +87,7 @@ impl Object {
         let sealed_key = self.sealed_key.to_vec();
         Ok(Self {
             original: self.original,
+            has_token_ancestor: self.has_token_ancestor,
             ..Self::new(self.handle, self.owner, attributes, sealed_key)?
         })
     }
@@ -93,6 +98,11 @@ impl Object {
             true => self.original,
             false => NonZeroU64::new(self.handle),
         }
+    }
+
+    /// Whether this is a token key, or a copy or derivative of one.
+    pub(crate) fn stems_from_token_key(&self) -> bool {
+        !self.is_session_object() || self.has_token_ancestor
     }
 
     /// Returns the size of the attributes and the sealed key material.
@@ -261,6 +271,7 @@ impl Object {
             attributes: attributes.bytes().into(),
             sealed_key: sealed_key.into(),
             original: None,
+            has_token_ancestor: false,
         })
     }
 }

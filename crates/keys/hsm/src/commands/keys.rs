@@ -204,7 +204,9 @@ impl Hsm {
                 bytes,
             )?,
         };
-        let created = intermediate::mark_extracted(created, imposed, &command.parameter)?;
+        let mut created = intermediate::mark_extracted(created, imposed, &command.parameter)?;
+        created.has_token_ancestor = base.object.stems_from_token_key()
+            || salt.is_some_and(|salt| salt.object.stems_from_token_key());
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_DERIVE_KEY", vec![created], snapshot)
     }
@@ -271,7 +273,9 @@ impl Hsm {
             .map_err(|_| ErrorCode::WrappedKeyLengthRange)?;
         let secret = secret.expose().to_vec().into();
         let secret = derivation::keep_first(secret, template)?;
-        let created = self.new_secret_key(context, template, imposed, Origin::Unwrapped, secret)?;
+        let mut created =
+            self.new_secret_key(context, template, imposed, Origin::Unwrapped, secret)?;
+        created.has_token_ancestor = source.object.stems_from_token_key();
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_DERIVE_KEY", vec![created], snapshot)
     }

@@ -181,6 +181,7 @@ impl Hsm {
         let mut created = self.new_object(context, &set, key.as_deref())?;
         if created.is_session_object() {
             created.original = authorized.object().token_key();
+            created.has_token_ancestor = authorized.object().stems_from_token_key();
         }
         let snapshot = created.snapshot();
         self.commit_new(
