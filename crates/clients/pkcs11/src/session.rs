@@ -12,6 +12,7 @@ use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use crate::error::{Result, Rv};
+use crate::functions::keys::UndeliveredWrap;
 use crate::handles;
 use crate::operation::MaybeOperation;
 use crate::operation::cipher::{CipherOperation, Direction};
@@ -55,6 +56,8 @@ pub(crate) struct SessionState {
     pub(crate) refused_key: Option<u64>,
     /// The key of a context-specific login that the next call without `C_*Init` consumes.
     pub(crate) authenticated_key: Option<u64>,
+    /// The result of a length query of C_WrapKey.
+    pub(crate) undelivered_wrap: Option<UndeliveredWrap>,
     /// The state derived from C_SeedRandom.
     pub(crate) seed: Option<Secret<Vec<u8>>>,
     /// [`Slot::logouts`] when the operations were last accessed.
@@ -118,6 +121,7 @@ impl SessionState {
     fn end_login(&mut self) {
         self.refused_key = None;
         self.authenticated_key = None;
+        self.undelivered_wrap = None;
         if let Some(search) = &mut self.search {
             search.refresh();
         }

@@ -5,15 +5,19 @@
 //! create a key also return the errors of [`template::encode`], and `CKR_SESSION_READ_ONLY` for a
 //! token key in a read-only session.
 
+use std::time::Duration;
+
 use cryptoki_sys::{
     CK_OBJECT_HANDLE, CKR_DEVICE_ERROR, CKR_MECHANISM_INVALID, CKR_MECHANISM_PARAM_INVALID,
     CKR_WRAPPED_KEY_LEN_RANGE,
 };
-use strongroom_base::Secret;
+use strongroom_base::env::SystemClock;
+use strongroom_base::{Clock, Instant, Secret};
 use strongroom_crypto::cipher::BLOCK_BYTES;
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
 use strongroom_key_protocol::mechanism::{Family, Hash, Parameter, uses};
+use strongroom_key_protocol::wire;
 
 use crate::error::{Result, Rv};
 use crate::functions::context_login;
@@ -21,6 +25,9 @@ use crate::mechanism::{Iv, Mechanism};
 use crate::output::{Output, ulong, widen};
 use crate::session::Session;
 use crate::template::{self, Attribute};
+
+/// After this time, the HSM must authorize a wrapping again, although it has answered its length query.
+const UNDELIVERED_AGE_MAX: Duration = Duration::from_secs(5);
 
 /// A template for a key that the session may create.
 struct Template {
@@ -78,21 +85,67 @@ pub(crate) fn generate_pair(
     ))
 }
 
-/// Implements C_WrapKey. A length query wraps the key too, because only the HSM knows its length.
+/// A wrapped key of which the caller has learned only the length.
+pub(crate) struct UndeliveredWrap {
+    /// The encoded command.
+    request: Secret<Vec<u8>>,
+    wrapped: Secret<Vec<u8>>,
+    time: Instant,
+}
+
+/// Implements C_WrapKey.
+///
+/// # Errors
+/// `CKR_BUFFER_TOO_SMALL`.
 pub(crate) fn wrap(
     session: &Session,
     mechanism: &Mechanism,
     wrapping: u64,
     key: u64,
-) -> Result<Secret<Vec<u8>>> {
+    out: &mut Output<'_>,
+) -> Result<()> {
+    wrap_with_prefix::<0>(session, mechanism, wrapping, key, out).map(drop)
+}
+
+/// Writes the HSM's reply to `out`, except for its first `N` bytes, which it returns.
+///
+/// A length query wraps the key too, because only the HSM knows its length. The session keeps that
+/// result for the call that follows, so that the audit log has one export.
+fn wrap_with_prefix<const N: usize>(
+    session: &Session,
+    mechanism: &Mechanism,
+    wrapping: u64,
+    key: u64,
+    out: &mut Output<'_>,
+) -> Result<Option<[u8; N]>> {
     mechanism.require(uses::WRAP)?;
-    let wrapped = session.slot.call(&api::WrapKey {
+    let command = api::WrapKey {
         mechanism: mechanism.info.number,
         parameter: mechanism.parameter()?,
         wrapping,
         key,
-    })?;
-    Ok(wrapped.data)
+    };
+    let request = Secret::from(wire::encode(&command));
+    let kept = session.state().undelivered_wrap.take().filter(|kept| {
+        kept.request.expose() == request.expose()
+            && SystemClock.monotonic().since(kept.time) < UNDELIVERED_AGE_MAX
+    });
+    let result = match kept {
+        Some(kept) => kept,
+        None => UndeliveredWrap {
+            request,
+            wrapped: session.slot.call(&command)?.data,
+            time: SystemClock.monotonic(),
+        },
+    };
+    let parts = result.wrapped.expose().split_first_chunk::<N>();
+    let (&prefix, wrapped) = parts.ok_or(Rv(CKR_DEVICE_ERROR))?;
+    let written = out.write(wrapped);
+    if written.is_err() || out.buffer.is_none() {
+        session.state().undelivered_wrap = Some(result);
+        return written.map(|()| None);
+    }
+    Ok(Some(prefix))
 }
 
 /// Implements C_WrapKey for AES-GCM with an IV from the HSM. Returns the IV, except for a length
@@ -107,13 +160,7 @@ pub(crate) fn wrap_with_new_iv(
     key: u64,
     out: &mut Output<'_>,
 ) -> Result<Option<Iv>> {
-    let wrapped = wrap(session, &mechanism.with_iv(None)?, wrapping, key)?;
-    let (iv, wrapped) = wrapped
-        .expose()
-        .split_first_chunk()
-        .ok_or(Rv(CKR_DEVICE_ERROR))?;
-    out.write(wrapped)?;
-    Ok(out.buffer.is_some().then_some(*iv))
+    wrap_with_prefix(session, &mechanism.with_iv(None)?, wrapping, key, out)
 }
 
 /// Implements C_UnwrapKey.

@@ -62,6 +62,7 @@ pub(crate) fn destroy(session: &Session, object: u64) -> Result<()> {
     handles::release(session.slot.id, object);
     let mut state = session.state();
     state.objects.retain(|handle| *handle != object);
+    state.undelivered_wrap = None;
     Ok(())
 }
 
@@ -92,6 +93,7 @@ pub(crate) fn set_attributes(
     template: &[Attribute<'_>],
 ) -> Result<()> {
     require_writable(session, object)?;
+    session.state().undelivered_wrap = None;
     let template = template::encode(template)?;
     let template = Attributes::from_encoded(template.expose());
     let changed = session

@@ -65,7 +65,7 @@ export! {
         let mut out = from_c!(output(result, length))?;
         let (wrapping, key) = (to_hsm(wrapping), to_hsm(key));
         let Some(buffer) = buffer else {
-            return out.write(keys::wrap(&session, &mechanism, wrapping, key)?.expose());
+            return keys::wrap(&session, &mechanism, wrapping, key, &mut out);
         };
         let iv = keys::wrap_with_new_iv(&session, &mechanism, wrapping, key, &mut out)?;
         iv.map_or(Ok(()), |iv| buffer.write(iv))
