@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
+use strongroom_audit::cloudtrail::hsm_label_text;
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::Failure;
 use strongroom_core::nodes::{MemberState, Message};
@@ -19,7 +20,7 @@ use tokio::time::timeout;
 
 use crate::records::HsmClusterRecord;
 use crate::registry::{HsmRegistry, RunState};
-use crate::{last_uses, placement, use_events};
+use crate::{last_uses, placement};
 
 /// How long an HSM may take to describe a page of keys, before the next one is asked.
 const HSM_TIMEOUT: Duration = Duration::from_secs(5);
@@ -232,7 +233,7 @@ fn with_last_use(
     };
     Ok(Key {
         handle: key.handle,
-        label: use_events::label_text(&key.label),
+        label: hsm_label_text(&key.label),
         class: match key.class {
             class::PUBLIC_KEY => "public-key",
             class::PRIVATE_KEY => "private-key",

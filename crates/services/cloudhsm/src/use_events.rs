@@ -1,18 +1,20 @@
 //! The audit records of the uses of HSM keys, and of the gaps among them.
 
-use std::fmt::Write;
 use std::net::IpAddr;
 
-use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
+use strongroom_audit::cloudtrail::{HSM_LABEL_BYTES_MAX, HSM_USE_GAP, USE_HSM_KEY, hsm_label_text};
 use strongroom_audit::{Outcome, Record, Resource, Value};
 use strongroom_aws::time::iso8601_millis;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::server_events;
-use strongroom_key_protocol::uses::Total;
+use strongroom_key_protocol::uses::{LABEL_BYTES_MAX, Total};
 
 use crate::SERVICE;
 use crate::queries::ResourceName;
 use crate::records::{HsmClusterRecord, HsmGapRecord};
+
+// A search must shorten a label exactly as the HSM does.
+const _: () = assert!(HSM_LABEL_BYTES_MAX == LABEL_BYTES_MAX);
 
 /// Returns the record of a total of allowed uses.
 pub(crate) fn of_allowed(
@@ -27,7 +29,7 @@ pub(crate) fn of_allowed(
         ("hsmId", hsm),
         ("user", &total.user),
         ("object", &object.unwrap_or_default()),
-        ("label", &label_text(&total.label)),
+        ("label", &hsm_label_text(&total.label)),
         ("use", total.kind.name()),
         ("count", &total.count.to_string()),
         ("first", &iso8601_millis(UnixMillis(total.period.first))),
@@ -65,24 +67,6 @@ pub(crate) fn of_gap(env: &Env, cluster: &HsmClusterRecord, gap: &HsmGapRecord) 
         ("cause", &gap.cause),
     ];
     record(env, HSM_USE_GAP, cluster, &details)
-}
-
-/// Returns a label as text. A byte that is not UTF-8 becomes `\xff`, and a character that could
-/// disturb a terminal or hide other text becomes `\u{1b}`.
-pub(crate) fn label_text(label: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in label.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            match character {
-                '"' | '\'' | '\\' => text.push(character),
-                _ => text.extend(character.escape_debug()),
-            }
-        }
-        for byte in chunk.invalid() {
-            let _infallible = write!(text, "\\x{byte:02x}");
-        }
-    }
-    text
 }
 
 fn record(

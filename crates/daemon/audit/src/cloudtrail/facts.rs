@@ -78,7 +78,7 @@ impl Filter {
         let Some(wanted) = self.resource.as_deref() else {
             return BTreeSet::new();
         };
-        let spelling = self.handle_spelling();
+        let spelling = self.handle_spelling().or_else(|| self.label_spelling());
         let is_wanted = |name: Name<'_>| {
             self.resource
                 .iter()

@@ -138,11 +138,15 @@ impl Filter {
             .filter(|name| matches!(Name::of(name).kind, "" | "alias" | "certificate"))
     }
 
-    /// Adds the spellings in which the log has an email address and the reference of an HSM key.
+    /// Adds the spellings in which the log has an email address and an HSM key's reference or label.
     pub fn add_spellings(&mut self) {
         self.synonyms.add(Synonyms {
             principals: Vec::from_iter(self.session_spelling()),
-            resources: Vec::from_iter(self.handle_spelling()),
+            resources: self
+                .handle_spelling()
+                .into_iter()
+                .chain(self.label_spelling())
+                .collect(),
             ..Synonyms::default()
         });
     }
@@ -176,7 +180,12 @@ impl Filter {
             synonyms.principals = link.reveals(self.principal.as_ref(), &self.synonyms.principals);
         }
         if event.record.service != "sts" {
-            synonyms.resources = link.reveals(self.resource.as_ref(), &self.synonyms.resources);
+            let label = event
+                .record
+                .hsm_detail("label")
+                .and_then(|_| self.label_spelling());
+            let wanted = label.as_ref().or(self.resource.as_ref());
+            synonyms.resources = link.reveals(wanted, &self.synonyms.resources);
         }
         synonyms
     }

@@ -3,6 +3,8 @@
 //! A label is neither unique nor permanent, and a handle is unique only in its cluster. A label
 //! therefore leads to the name `CLUSTER/HANDLE` of each key that has had it.
 
+use std::fmt::Write;
+
 use super::{Event, Filter};
 use crate::name::Name;
 use crate::record::Record;
@@ -12,9 +14,48 @@ use crate::synonyms::Synonyms;
 pub const USE_HSM_KEY: &str = "UseHsmKey";
 /// The operation of a period in which such uses may be missing from the log.
 pub const HSM_USE_GAP: &str = "HsmUseGap";
+/// The number of bytes of a label that the log has.
+pub const HSM_LABEL_BYTES_MAX: usize = 128;
 
 const SERVICE: &str = "cloudhsm";
 const CLUSTER_PREFIX: &str = "cluster-";
+
+/// Returns a label as the log has it. A byte that is not UTF-8 becomes `\xff`, and a character that
+/// could disturb a terminal or hide other text becomes `\u{1b}`.
+pub fn hsm_label_text(label: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in label
+        .get(..HSM_LABEL_BYTES_MAX)
+        .unwrap_or(label)
+        .utf8_chunks()
+    {
+        for character in chunk.valid().chars() {
+            match character {
+                _ if character.is_control() => text.extend(character.escape_debug()),
+                _ if is_invisible(character) => text.extend(character.escape_unicode()),
+                _ => text.push(character),
+            }
+        }
+        for byte in chunk.invalid() {
+            let _infallible = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
+
+/// Returns whether `character` is an unusual space, or a Default_Ignorable_Code_Point of Unicode.
+/// Rust's own escaping would also take the combining marks that many scripts need.
+fn is_invisible(character: char) -> bool {
+    character.is_whitespace() && character != ' '
+        || matches!(
+            character,
+            '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}'..='\u{1160}' | '\u{17b4}'..='\u{17b5}'
+                | '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'
+                | '\u{2060}'..='\u{206f}' | '\u{3164}' | '\u{fe00}'..='\u{fe0f}' | '\u{feff}' | '\u{ffa0}'
+                | '\u{fff0}'..='\u{fff8}' | '\u{1bca0}'..='\u{1bca3}' | '\u{1d173}'..='\u{1d17a}'
+                | '\u{e0000}'..='\u{e0fff}'
+        )
+}
 
 impl Record {
     /// Returns a detail of an HSM's event.
@@ -63,6 +104,15 @@ impl Filter {
         let handle = u64::from_str_radix(digits, 16).ok()?;
         (cluster.is_empty() || cluster.starts_with(CLUSTER_PREFIX) && cluster.ends_with('/'))
             .then(|| format!("{cluster}{handle}"))
+    }
+
+    /// Returns the resource as the log would have it as a label, if that is another text.
+    pub(super) fn label_spelling(&self) -> Option<String> {
+        let name = self
+            .resource
+            .as_ref()
+            .filter(|name| !name.starts_with("arn:"))?;
+        Some(hsm_label_text(name.as_bytes())).filter(|label| label != name)
     }
 
     /// Returns whether `event` shows that the resource is a cluster or belongs to one. In a search

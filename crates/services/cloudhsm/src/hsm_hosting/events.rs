@@ -1,5 +1,6 @@
 //! Audit records of HSMs and their backups.
 
+use strongroom_audit::cloudtrail::hsm_label_text;
 use strongroom_audit::{Record, Resource, Value};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::audit::server_events;
@@ -9,7 +10,6 @@ use strongroom_key_protocol::control::{Event, EventDetails};
 use crate::SERVICE;
 use crate::queries::ResourceName;
 use crate::records::{HsmBackupRecord, HsmClusterRecord};
-use crate::use_events::label_text;
 
 /// Returns the record of a command that an HSM executed or refused (AWS CloudHSM User Guide, "HSM
 /// audit log reference").
@@ -22,7 +22,7 @@ pub(super) fn of_hsm(
     let (sequence, object) = (event.sequence.to_string(), event.object.to_string());
     let response = event.outcome.to_string();
     let further = further.cloned().unwrap_or_default();
-    let label = label_text(&further.label);
+    let label = hsm_label_text(&further.label);
     let details = [
         ("clusterId", cluster.id.as_str()),
         ("hsmId", hsm),

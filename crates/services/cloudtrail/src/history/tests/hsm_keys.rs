@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use strongroom_audit::Identity;
-use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY, events};
+use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY, events, hsm_label_text};
 use strongroom_aws::time::iso8601;
 
 use super::search::{call, log_of};
@@ -117,4 +117,25 @@ fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
         let (_, found) = search(&log, filter.clone(), period);
         assert_eq!(found, gaps, "{filter:?} {period:?}");
     }
+}
+
+#[test]
+fn a_label_is_found_as_it_was_given() {
+    let (long, cut_in_a_letter) = ("x".repeat(130), "ก".repeat(50));
+    for label in ["กุญแจ", "e\u{301}", "a\u{1b}b", &long, &cut_in_a_letter] {
+        let logged = hsm_label_text(label.as_bytes());
+        let details = [("clusterId", FIRST), ("object", "26"), ("label", &logged)];
+        let record = Record {
+            details: Some(Value::texts(details)),
+            ..records().remove(1)
+        };
+        // A subscription has no synonyms from the log.
+        let mut watch = of_key(label);
+        watch.add_spellings();
+        assert!(watch.matches(&events(&record)[0]), "{label}");
+        // The label also leads to the key's events under another label.
+        let log = log_of(&[record, records().remove(3)]);
+        assert_eq!(search(&log, of_key(label), (0, 9)).0, [2, 4], "{label}");
+    }
+    assert_eq!(hsm_label_text("กุญแจ\u{202e}".as_bytes()), r"กุญแจ\u{202e}");
 }
