@@ -25,7 +25,7 @@ pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
 pub use escape::without_controls;
 pub use facts::Fact;
 pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
-pub use hsm::{HSM_LABEL_BYTES_MAX, HSM_USE_GAP, USE_HSM_KEY, hsm_label_text};
+pub use hsm::{DENIED_OVERFLOW, HSM_LABEL_BYTES_MAX, HSM_USE_GAP, USE_HSM_KEY, hsm_label_text};
 pub use lookup::Named;
 pub use sessions::{SessionQuery, started_session};
 pub use uses::{KeyNaming, Use};

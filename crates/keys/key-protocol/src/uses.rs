@@ -77,6 +77,13 @@ impl KeyUse {
     }
 }
 
+impl Total {
+    /// Returns whether this total of denied uses is a sum, whose keys and sources are unknown.
+    pub fn is_sum(&self) -> bool {
+        self.key == 0 && self.source.is_empty()
+    }
+}
+
 crate::message! {
     /// The reply to TakeUses. Times are in milliseconds since the Unix epoch.
     Uses {

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use strongroom_audit::cloudtrail::DENIED_OVERFLOW;
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Cause, Failure};
@@ -39,10 +40,13 @@ const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
 pub(crate) enum GapCause {
     /// The HSM's process ended or hung.
     HsmKilled,
-    /// The service ended, or lost its keys, without stopping the HSM first.
-    ServiceKilled,
+    /// The service ended, or lost its keys, before it had stored the end of the run.
+    UncleanStop,
     /// The HSM had no room for further totals.
     Overflow,
+    /// Denied uses were summed without their keys. This gap hides no allowed use, so it is logged
+    /// but not stored.
+    DeniedOverflow,
     /// Totals did not reach the log in time.
     NotLogged,
     /// The server or the cluster was restored, and the log lacks the uses of its original.
@@ -69,11 +73,12 @@ struct Draft {
 }
 
 impl GapCause {
-    fn gap(self, hsm: &str, from: UnixMillis, until: UnixMillis) -> HsmGapRecord {
+    pub(crate) fn gap(self, hsm: &str, from: UnixMillis, until: UnixMillis) -> HsmGapRecord {
         let cause = match self {
             Self::HsmKilled => "hsm-killed",
-            Self::ServiceKilled => "service-killed",
+            Self::UncleanStop => "unclean-stop",
             Self::Overflow => "overflow",
+            Self::DeniedOverflow => DENIED_OVERFLOW,
             Self::NotLogged => "not-logged",
             Self::Restore => "restore",
             Self::OlderProgram => "older-program",
@@ -123,7 +128,7 @@ impl Run {
             let previous = hsms.extract_if(.., |known| known.hsm == self.hsm).next();
             let cause = match is_restored {
                 true => GapCause::Restore,
-                false => GapCause::ServiceKilled,
+                false => GapCause::UncleanStop,
             };
             if let Some(previous) = previous.filter(|run| is_restored || run.run.is_some()) {
                 draft.add_gap(cause.gap(&self.hsm, previous.complete_until.into(), start));
@@ -260,7 +265,7 @@ pub(crate) async fn sweep(core: &Core) -> Result<(), Failure> {
                 let over: Vec<_> = hsms.extract_if(.., |known| is_over(known)).collect();
                 for open in over.iter().filter(|progress| progress.run.is_some()) {
                     let from = open.complete_until.into();
-                    draft.add_gap(GapCause::ServiceKilled.gap(&open.hsm, from, now));
+                    draft.add_gap(GapCause::UncleanStop.gap(&open.hsm, from, now));
                 }
             })
             .await?;

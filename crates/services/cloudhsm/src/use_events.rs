@@ -30,6 +30,7 @@ pub(crate) fn of_allowed(
         ("user", &total.user),
         ("object", &object.unwrap_or_default()),
         ("label", &hsm_label_text(&total.label)),
+        ("keys", if total.is_sum() { "unknown" } else { "" }),
         ("use", total.kind.name()),
         ("count", &total.count.to_string()),
         ("first", &iso8601_millis(UnixMillis(total.period.first))),

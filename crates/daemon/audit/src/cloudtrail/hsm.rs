@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use super::{Event, Filter};
+use super::{Event, Filter, OutcomeFilter};
 use crate::name::Name;
 use crate::record::Record;
 use crate::synonyms::Synonyms;
@@ -14,6 +14,8 @@ use crate::synonyms::Synonyms;
 pub const USE_HSM_KEY: &str = "UseHsmKey";
 /// The operation of a period in which such uses may be missing from the log.
 pub const HSM_USE_GAP: &str = "HsmUseGap";
+/// The cause of a gap that hides only denied uses.
+pub const DENIED_OVERFLOW: &str = "denied-overflow";
 /// The number of bytes of a label that the log has.
 pub const HSM_LABEL_BYTES_MAX: usize = 128;
 
@@ -73,11 +75,17 @@ impl Record {
 
 impl Filter {
     /// Returns the filter for the gaps that can hide events from this one, whose names must have
-    /// been resolved. A search that asks for neither an HSM's names nor its uses has none.
+    /// been resolved. A search that asks for neither an HSM's names, nor its uses, nor all
+    /// refusals has none.
     pub fn of_hsm_gaps(&self) -> Option<Self> {
         let is_use = |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY);
+        let seeks_refusals = !self.needs_synonyms()
+            && matches!(
+                self.outcome,
+                Some(OutcomeFilter::Denied | OutcomeFilter::Failed)
+            );
         let seeks_uses = self.operations.iter().any(is_use)
-            || self.operations.is_empty() && self.synonyms.concerns_hsm;
+            || self.operations.is_empty() && (self.synonyms.concerns_hsm || seeks_refusals);
         if !seeks_uses || self.request.is_some() {
             return None;
         }

@@ -112,6 +112,7 @@ fn denied_uses_are_summed_instead_of_displacing_other_totals() {
     assert_eq!(anonymous.len(), SHARDS * ANONYMOUS_DENIED_MAX + 1);
     let counted: u64 = anonymous.iter().map(|total| total.count).sum();
     assert_eq!(counted, attempts as u64);
+    assert_eq!(anonymous.iter().filter(|total| total.is_sum()).count(), 1);
     assert_eq!((users.len(), users[0].key), (1, 7));
 
     (1..).take(attempts).for_each(|key| bench.deny(2, key));

@@ -250,7 +250,7 @@ impl Recorder {
             }
             match results.into_iter().find_map(Result::err) {
                 Some(RecordError::HsmEnded) => return Some(GapCause::HsmKilled),
-                Some(RecordError::Sealed) => return Some(GapCause::ServiceKilled),
+                Some(RecordError::Sealed) => return Some(GapCause::UncleanStop),
                 error => self.report(error),
             }
         }
@@ -259,7 +259,7 @@ impl Recorder {
                 Ok(()) if self.is_drained => return None,
                 Ok(()) => sleep(DRAIN_PAUSE).await,
                 Err(RecordError::HsmEnded) => return Some(GapCause::HsmKilled),
-                Err(RecordError::Sealed) => return Some(GapCause::ServiceKilled),
+                Err(RecordError::Sealed) => return Some(GapCause::UncleanStop),
                 Err(RecordError::NotWritten | RecordError::Storage(_)) => sleep(TICK).await,
             }
         }
@@ -313,6 +313,16 @@ impl Recorder {
                     use_events::of_allowed
                 }
             };
+            let sums = uses.totals.0.iter();
+            let sums = sums.filter(|total| queue == UseQueue::Denied && total.is_sum());
+            let periods = sums.map(|sum| (sum.period.first, sum.period.last));
+            if let Some((from, until)) =
+                periods.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
+            {
+                let gap = GapCause::DeniedOverflow.gap(hsm, UnixMillis(from), UnixMillis(until));
+                self.unwritten
+                    .push_back(use_events::of_gap(&core.env, cluster, &gap));
+            }
             let totals = uses.totals.0.iter();
             self.unwritten
                 .extend(totals.map(|total| event(&core.env, cluster, hsm, total)));

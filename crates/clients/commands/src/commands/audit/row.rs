@@ -218,6 +218,7 @@ impl Row {
         };
         let remarks = [
             ("key", key),
+            ("keys", plain("keys")),
             ("label", quoted("label")),
             ("use", plain("use")),
             ("count", plain("count")),

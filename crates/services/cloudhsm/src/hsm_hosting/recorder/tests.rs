@@ -249,7 +249,7 @@ async fn an_open_run_becomes_a_gap_whether_or_not_its_hsm_starts_again() {
         assert_eq!(fixture.gaps().1, ["not-logged"]);
         coverage::sweep(&fixture.bench.core).await.unwrap();
         fixture.run_to_end(MockHsm::default()).await;
-        fixture.expect_gap("service-killed");
+        fixture.expect_gap("unclean-stop");
     }
 }
 
@@ -294,4 +294,18 @@ async fn without_a_serving_hsm_the_inventory_is_an_error() {
     let fixture = Fixture::new().await;
     let page = inventory::keys(&fixture.bench.core, &fixture.cluster, None, 10).await;
     assert!(matches!(page, Err(InventoryError::NoServingHsm)));
+}
+
+#[tokio::test]
+async fn a_sum_of_denied_uses_is_marked_and_logs_a_gap_that_the_inventory_ignores() {
+    let (fixture, mut hsm) = (Fixture::new().await, MockHsm::with(UseQueue::Denied, 2));
+    for total in hsm.totals.values_mut().flatten() {
+        (total.key, total.source) = (0, String::new());
+    }
+    fixture.run_to_end(hsm).await;
+    assert_eq!(detail(&fixture.records(USE_HSM_KEY)[0], "keys"), "unknown");
+    assert_eq!(
+        fixture.gaps(),
+        (vec!["denied-overflow".to_owned()], Vec::new())
+    );
 }

@@ -3,7 +3,9 @@
 use std::ops::ControlFlow;
 
 use strongroom_audit::Identity;
-use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY, events, hsm_label_text};
+use strongroom_audit::cloudtrail::{
+    HSM_USE_GAP, OutcomeFilter, USE_HSM_KEY, events, hsm_label_text,
+};
 use strongroom_aws::time::iso8601;
 
 use super::search::{call, log_of};
@@ -99,6 +101,10 @@ fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
         principal: Some("Bob".to_owned()),
         ..Filter::default()
     };
+    let denied = Filter {
+        outcome: Some(OutcomeFilter::Denied),
+        ..Filter::default()
+    };
     let with_operation = |name: &str, filter: Filter| Filter {
         operations: vec![name.to_owned()],
         ..filter
@@ -113,6 +119,7 @@ fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
         (with_operation("CN_LOGIN", of_key("new")), (0, 5000), 0),
         (with_operation(USE_HSM_KEY, Filter::default()), (0, 5000), 1),
         (Filter::default(), (0, 5000), 0),
+        (denied, (0, 5000), 1),
     ] {
         let (_, found) = search(&log, filter.clone(), period);
         assert_eq!(found, gaps, "{filter:?} {period:?}");
