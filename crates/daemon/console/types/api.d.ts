@@ -494,6 +494,7 @@ interface HsmKey {
 
 interface HsmUseCoverage {
   RecordedSince?: number;
+  CompleteUntil?: number;
   Gaps: { HsmId?: string; From?: number; Until: number; Cause: string }[];
 }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 pub mod copies;
 pub mod data_event;
+pub mod hsm_progress;
 pub mod keys;
 pub mod log;
 pub mod operator;

@@ -5,10 +5,12 @@
 //! once its last totals are logged. A run that its successor finds open has ended in a gap. Nothing
 //! is stored until the upgrade from 0.7.0 is finalized, because that release records no use.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_audit::cloudtrail::DENIED_OVERFLOW;
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::hsm_progress::{HsmProgress, PROGRESS_AGE_MAX, ProgressFile};
 use strongroom_core::audit::server_events::encoded;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::restriction::Restriction;
@@ -16,9 +18,10 @@ use strongroom_core::storage::records::Millis;
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_store::{Name, StoreError, StoreVersion, Table};
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use crate::queries::HsmQueries;
+use crate::queries::{HsmQueries, ResourceName};
 use crate::records::{
     HsmClusterRecord, HsmCoverageRecord, HsmGapRecord, HsmProgressRecord, HsmStage,
 };
@@ -26,14 +29,27 @@ use crate::use_events;
 
 /// How often a run stores its progress. A gap can begin this much before the kill that caused it.
 pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The stored progress of an open run is never older than this, unless its totals are not logged.
-const PROGRESS_AGE_MAX: Duration = Duration::from_secs(15 * 60);
 /// The maximum number of stored gaps of a cluster.
 const GAPS_MAX: usize = 64;
 /// The maximum number of attempts at a commit that conflicts.
 const ATTEMPTS_MAX: usize = 16;
 /// How long a node waits for the leader to store a commit.
 const NODE_COMMIT_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// The periods for which the log has every use of a cluster's keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Coverage {
+    /// When the recording began, or `None` if it has not.
+    pub since: Option<UnixMillis>,
+    /// Later uses may not be logged yet. It is `None` until the recording begins.
+    pub until: Option<UnixMillis>,
+    /// The periods in which uses may be missing, oldest first.
+    pub gaps: Vec<HsmGapRecord>,
+}
+
+/// This node's copy of the progress of all open runs.
+#[derive(Default)]
+struct Published(Arc<Mutex<ProgressFile>>);
 
 /// The reason for a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,16 +153,25 @@ impl Run {
                 hsm: self.hsm.clone(),
                 run: Some(self.id),
                 complete_until: start.into(),
+                behind_since: None,
             });
         })
         .await
     }
 
-    /// Stores that every use before `time` is in the log or within a gap.
-    pub(crate) async fn advance(&self, core: &Core, time: UnixMillis) -> Result<(), Failure> {
+    /// Stores that every use before `time` is in the log or within a gap, and whether later uses
+    /// wait in a backlog.
+    pub(crate) async fn advance(
+        &self,
+        core: &Core,
+        time: UnixMillis,
+        is_behind: bool,
+    ) -> Result<(), Failure> {
         update(core, &self.cluster, |draft| {
             if let Some(progress) = self.progress(draft) {
                 progress.complete_until = time.into();
+                progress.behind_since =
+                    is_behind.then(|| progress.behind_since.unwrap_or(time.into()));
             }
         })
         .await
@@ -209,28 +234,70 @@ pub(crate) fn is_stored(core: &Core) -> Result<bool, Failure> {
     Ok(core.records.version()? >= StoreVersion::V5)
 }
 
-/// Returns the coverage of a cluster. An open run whose progress is overdue has a gap until now.
-pub(crate) fn of(
-    core: &Core,
-    cluster: &HsmClusterRecord,
-) -> Result<Option<HsmCoverageRecord>, Failure> {
-    let Some(stored) = core
+/// Returns since and until when the uses of a cluster's keys are recorded, and the gaps in that
+/// record. A stalled run has a gap until now.
+pub fn of(core: &Core, cluster: &HsmClusterRecord) -> Result<Coverage, Failure> {
+    let stored = core
         .records
-        .read::<HsmCoverageRecord>(&row(&cluster.storage_id))?
-    else {
-        return Ok(None);
+        .read::<HsmCoverageRecord>(&row(&cluster.storage_id))?;
+    let Some(record) = stored.map(|stored| stored.record) else {
+        return Ok(Coverage::default());
     };
-    let (mut record, now) = (stored.record, core.env.clock.now());
-    for progress in record.hsms.iter().filter(|progress| progress.run.is_some()) {
-        let from = progress.complete_until.into();
-        if now.since(from) > PROGRESS_AGE_MAX {
-            record
-                .gaps
-                .push(GapCause::NotLogged.gap(&progress.hsm, from, now));
+    let (open, now) = (open_runs(cluster, &record), core.env.clock.now());
+    let mut gaps = record.gaps;
+    for run in open.iter().filter(|run| run.is_stalled(now)) {
+        gaps.push(GapCause::NotLogged.gap(&run.hsm, UnixMillis(run.complete_until), now));
+    }
+    gaps.sort_by_key(|gap| gap.from);
+    let until = open.iter().map(|run| UnixMillis(run.complete_until)).min();
+    Ok(Coverage {
+        since: Some(record.since.into()),
+        until: Some(until.unwrap_or(now)),
+        gaps,
+    })
+}
+
+/// Copies the progress of all open runs to the file that searches read.
+pub(crate) async fn publish(core: &Core) -> Result<(), Failure> {
+    // The store is read under the lock, so that an older state cannot replace a newer one.
+    let published = core.extensions.get::<Published>();
+    let mut file = Arc::clone(&published.0).lock_owned().await;
+    let stored = core
+        .records
+        .all_readable::<HsmCoverageRecord>(Table::HsmUseCoverage)?;
+    let mut open = Vec::new();
+    if !stored.records.is_empty() {
+        for cluster in core.records.all_hsm_clusters()?.records {
+            let mut records = stored.records.iter().map(|stored| &stored.record);
+            if let Some(record) =
+                records.find(|record| record.storage_id == cluster.record.storage_id)
+            {
+                open.extend(open_runs(&cluster.record, record));
+            }
         }
     }
-    record.gaps.sort_by_key(|gap| gap.from);
-    Ok(Some(record))
+    let folder = core.audit.folder().to_owned();
+    if !file.has(&folder, &open) {
+        let written = strongroom_workers::spawn_blocking(move || file.write(&folder, open)).await;
+        let written = written.map_err(|_| Cause::Task("writing the progress of HSMs"))?;
+        core.health
+            .record_job("the progress file of HSMs", written.as_ref().err());
+    }
+    Ok(())
+}
+
+fn open_runs(cluster: &HsmClusterRecord, record: &HsmCoverageRecord) -> Vec<HsmProgress> {
+    let name = ResourceName::of_cluster(cluster);
+    let open = record.hsms.iter().filter(|progress| progress.run.is_some());
+    open.map(|progress| HsmProgress {
+        account: name.account.to_string(),
+        region: name.region.as_str().to_owned(),
+        cluster: cluster.id.clone(),
+        hsm: progress.hsm.clone(),
+        complete_until: progress.complete_until.0,
+        is_behind: progress.behind_since.is_some(),
+    })
+    .collect()
 }
 
 /// Removes the coverage of deleted clusters, and the progress of deleted and zeroized HSMs. No
@@ -314,7 +381,8 @@ async fn update(
                 .map_err(|_| StoreError::NotLeader)?,
         };
         if !matches!(result, Err(Failure::Conflict)) {
-            return result;
+            result?;
+            return publish(core).await;
         }
     }
     Err(Cause::Contention.into())

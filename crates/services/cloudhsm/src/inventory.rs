@@ -18,6 +18,7 @@ use strongroom_key_protocol::uses::{KeyDescription, Keys};
 use strongroom_key_protocol::wire::{decode, encode};
 use tokio::time::timeout;
 
+pub use crate::coverage::{Coverage, of as coverage};
 use crate::records::HsmClusterRecord;
 use crate::registry::{HsmRegistry, RunState};
 use crate::{last_uses, placement};
@@ -69,26 +70,6 @@ pub struct LastUse {
     pub user: String,
     /// The `use` of the audit record, such as `sign`.
     pub kind: String,
-}
-
-/// The periods for which the log has every use of a cluster's keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Coverage {
-    /// When the recording began, or `None` if it has not.
-    pub since: Option<UnixMillis>,
-    /// The later periods in which uses may be missing, oldest first.
-    pub gaps: Vec<Gap>,
-}
-
-/// A period in which uses may be missing from the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Gap {
-    /// The id of the HSM.
-    pub hsm: String,
-    pub from: UnixMillis,
-    pub until: UnixMillis,
-    /// The `cause` of the audit record, such as `hsm-killed`.
-    pub cause: String,
 }
 
 /// The reason why the keys of a cluster cannot be listed.
@@ -145,23 +126,6 @@ pub async fn keys(
             .collect::<Result<_, _>>()
             .map_err(InventoryError::Storage)?,
         next: page.has_more.then_some(last),
-    })
-}
-
-/// Returns since when the uses of a cluster's keys are recorded, and the gaps in that record.
-pub fn coverage(core: &Core, cluster: &HsmClusterRecord) -> Result<Coverage, Failure> {
-    let record = crate::coverage::of(core, cluster)?;
-    let since = record.as_ref().map(|record| record.since.into());
-    let gaps = record.into_iter().flat_map(|record| record.gaps);
-    let gaps = gaps.map(|gap| Gap {
-        hsm: gap.hsm,
-        from: gap.from.into(),
-        until: gap.until.into(),
-        cause: gap.cause,
-    });
-    Ok(Coverage {
-        since,
-        gaps: gaps.collect(),
     })
 }
 

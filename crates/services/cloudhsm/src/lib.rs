@@ -90,6 +90,10 @@ pub static DEFINITION: Definition = Definition {
             },
         )
         .even_on_hold(),
+        Job::new("copying the progress of HSMs", Schedule::Tick, |core| {
+            Box::pin(coverage::publish(core))
+        })
+        .even_on_hold(),
         Job::new(
             "removing the uses of deleted HSM keys",
             Schedule::Minute,

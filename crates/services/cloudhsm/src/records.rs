@@ -389,6 +389,9 @@ pub struct HsmProgressRecord {
     /// Each earlier use is in the log, or within a gap.
     #[n(2)]
     pub complete_until: Millis,
+    /// When the HSM began to have more totals than the log takes. Absent without such a backlog.
+    #[n(3)]
+    pub behind_since: Option<Millis>,
 }
 
 /// A period in which uses may be missing from the audit log.

@@ -11,6 +11,7 @@ mod sessions;
 mod starts;
 
 use std::collections::BTreeSet;
+use std::io;
 use std::mem::take;
 
 use strongroom_audit::cloudtrail::{
@@ -24,10 +25,11 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::text::cloudtrail as text;
 use strongroom_base::UnixMillis;
+use strongroom_core::audit::hsm_progress::{self, HsmProgress};
 use strongroom_core::audit::log::replacement;
 use strongroom_core::call::Call;
 use strongroom_core::catalog::Task;
-use strongroom_core::failure::{Failure, log_failure};
+use strongroom_core::failure::{Cause, Failure, log_failure};
 use strongroom_core::request::standby;
 use strongroom_core::threads::aside::aside;
 
@@ -106,7 +108,12 @@ pub async fn page(
         .extend(lacks_standby.then_some(Gap::ServingStandby));
     let logs = Registry::read(call.core).unwrap_or_default().logs;
     let notes = logs.iter().filter_map(|log| log.last_seconds(start, end));
-    let notes = Some(TextList(notes.map(Into::into).collect())).filter(|list| !list.0.is_empty());
+    let mut notes = TextList(notes.map(Into::into).collect());
+    let unless_empty = |list: TextList| (!list.0.is_empty()).then_some(list);
+    // It is read before the log, which thus has every total that it vouches for.
+    let folder = call.core.audit.folder().to_owned();
+    let progress = strongroom_workers::spawn_blocking(move || hsm_progress::read(&folder)).await;
+    let progress = progress.map_err(|_| Cause::Task("reading the progress of HSMs"))?;
     let position = match &input.marker {
         Some(marker) => Some(search.resume(marker.as_str())?),
         None => {
@@ -119,31 +126,39 @@ pub async fn page(
         .limit
         .and_then(|EventPageSize(count)| usize::try_from(count).ok());
     let limit = limit.unwrap_or(RESULTS_MAX);
-    let (mut found, mut next) = search.read(search.query(input), position, limit).await?;
+    let (mut found, mut next) = search
+        .read(search.query_with_totals(input), position, limit)
+        .await?;
     if is_summary(input) {
         return Ok(SearchEventsResponse {
-            notes,
+            notes: unless_empty(notes),
             ..search.summarize(next)
         });
     }
     if position.is_none() {
         // A call through an alias also reveals its key, even if that belongs to another account.
         let known = search.filter.synonyms.names().count();
+        let concerned_hsm = search.filter.synonyms.concerns_hsm;
         search.learn(&mut found);
         search.judge_names(search.query(input).start).await?;
-        if search.filter.synonyms.names().count() > known {
-            (found, next) = search.read(search.query(input), position, limit).await?;
+        if search.filter.synonyms.names().count() > known
+            || search.filter.synonyms.concerns_hsm != concerned_hsm
+        {
+            (found, next) = search
+                .read(search.query_with_totals(input), position, limit)
+                .await?;
         }
         if found.is_empty() {
             search.gaps.extend(Gap::of_empty_result(&search.filter));
         }
-        search.find_hsm_gaps(start, end).await?;
+        let of_hsms = search.find_hsm_gaps(start, end, progress).await?;
+        notes.0.extend(of_hsms.into_iter().map(Into::into));
     }
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
     }
     Ok(SearchEventsResponse {
-        notes,
+        notes: unless_empty(notes),
         ..search.respond(found, next)
     })
 }
@@ -257,11 +272,17 @@ impl Search<'_> {
     }
 
     /// Notes the periods between `start` and `end` in which the uses that it seeks may be missing.
-    async fn find_hsm_gaps(&mut self, start: UnixMillis, end: UnixMillis) -> Result<(), Failure> {
+    /// Returns the notes about recent uses.
+    async fn find_hsm_gaps(
+        &mut self,
+        start: UnixMillis,
+        end: UnixMillis,
+        progress: io::Result<Vec<HsmProgress>>,
+    ) -> Result<BTreeSet<String>, Failure> {
         let Some(filter) = self.filter.of_hsm_gaps() else {
-            return Ok(());
+            return Ok(BTreeSet::new());
         };
-        let (mut gaps, mut position) = (HsmGaps::new(start..=end), None::<String>);
+        let (mut gaps, mut position) = (HsmGaps::new(&self.filter, start..=end), None::<String>);
         for _ in 0..RESOLVING_PAGES_MAX {
             let query = Query {
                 start,
@@ -281,8 +302,16 @@ impl Search<'_> {
         if position.is_some() {
             gaps.add_unread();
         }
-        self.hsm_gaps = gaps.into_reasons();
-        Ok(())
+        let (call, account) = (self.call, self.call.caller.account.to_string());
+        let is_searched = |run: &HsmProgress| {
+            run.account == account
+                && run.region == call.region.as_str()
+                && filter.concerns_cluster(&run.cluster)
+        };
+        gaps.add_progress(progress, is_searched, call.core.env.clock.now());
+        let (reasons, notes) = gaps.into_reasons_and_notes();
+        self.hsm_gaps = reasons;
+        Ok(notes)
     }
 
     fn whole_history(&self, filter: Filter) -> Query {
@@ -315,6 +344,15 @@ impl Search<'_> {
             is_summary,
             ..self.filter.clone()
         });
+        query
+    }
+
+    /// Returns the query for the events of the answer, which include late totals of an HSM's uses.
+    fn query_with_totals(&self, input: &SearchEventsRequest) -> Query {
+        let mut query = self.query(input);
+        if let Some(filter) = &mut query.filter {
+            query.end = filter.include_late_totals(query.end);
+        }
         query
     }
 
@@ -422,8 +460,9 @@ impl Search<'_> {
         let synonyms = &self.filter.synonyms;
         self.gaps
             .extend(synonyms.is_truncated.then_some(Gap::TooManySynonyms));
-        let carried = encode_token(SYNONYMS_FORMAT, &self.asked, synonyms)
-            .filter(|_| !synonyms.is_empty() || !synonyms.sessions.is_empty());
+        let carried = encode_token(SYNONYMS_FORMAT, &self.asked, synonyms).filter(|_| {
+            !synonyms.is_empty() || !synonyms.sessions.is_empty() || synonyms.concerns_hsm
+        });
         let marker = position.map(|position| match carried {
             Some(carried) => format!("{position}.{carried}"),
             None => position,

@@ -122,8 +122,8 @@ fn parse_marker(cluster: &str, marker: &str) -> Result<u64, Failure> {
 fn describe_coverage(recorded: Coverage, restored: Option<UnixMillis>) -> HsmUseCoverage {
     let of_hsms = recorded.gaps.into_iter().map(|gap| HsmUseGap {
         hsm_id: Some(gap.hsm.into()),
-        from: Some(EventTime(gap.from)),
-        until: EventTime(gap.until),
+        from: Some(EventTime(gap.from.into())),
+        until: EventTime(gap.until.into()),
         cause: gap.cause.into(),
     });
     let mut gaps = Vec::from_iter(of_hsms);
@@ -144,6 +144,7 @@ fn describe_coverage(recorded: Coverage, restored: Option<UnixMillis>) -> HsmUse
     HsmUseCoverage {
         recorded_since: recorded.since.map(EventTime),
         complete_since: complete_since.map(EventTime),
+        complete_until: recorded.until.map(EventTime),
         gaps: HsmUseGapList(gaps),
     }
 }

@@ -1,6 +1,6 @@
 //! Searches the logs in a data folder, without the store: selects the logs, and says what they lack.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,7 @@ use strongroom_base::{Env, UnixMillis};
 use strongroom_commands::commands::audit::source::Coverage;
 use strongroom_commands::progress::Meter;
 use strongroom_core::audit::audit_folder;
+use strongroom_core::audit::hsm_progress::{self, HsmProgress};
 use strongroom_core::audit::server_events::{RESTORING_EVENTS, ends_restore};
 use strongroom_core::state::hold::MARKER_FILE;
 use strongroom_core::unsealed::standbys;
@@ -141,6 +142,8 @@ pub(super) fn search(
     period: &RangeInclusive<UnixMillis>,
     mut take: impl FnMut(&Record, &[Event<'_>]) -> Result<(), BoxError>,
 ) -> Result<Coverage, BoxError> {
+    // It is read before the log, which thus has every total that it vouches for.
+    let hsm_progress = hsm_progress::read(&audit_folder(data));
     // A name can have been given on any node.
     let linked = match filter.needs_synonyms() {
         true => OtherNodes::All,
@@ -172,7 +175,8 @@ pub(super) fn search(
     }
     // A crash can make the server write a record twice.
     let mut seen = HashSet::new();
-    let failure = scan.scan(&listed, &filter, period, |record| {
+    let read = *period.start()..=filter.include_late_totals(*period.end());
+    let failure = scan.scan(&listed, &filter, &read, |record| {
         let mut events = cloudtrail::events(record);
         events.retain(|event| filter.matches(event));
         if seen.len() >= SEEN_MAX {
@@ -217,9 +221,25 @@ pub(super) fn search(
         _ => false,
     };
     let linked = listing.paths(linked);
-    coverage
-        .gaps
-        .extend(hsm_gaps(&mut scan, &linked, &filter, region, period)?);
+    if let Some(of_gaps) = filter.of_hsm_gaps() {
+        let mut gaps = HsmGaps::new(&filter, period.clone());
+        add_hsm_gaps(
+            &mut gaps,
+            &mut scan,
+            &linked,
+            &of_gaps,
+            region,
+            *period.start(),
+        )?;
+        let is_searched = |run: &HsmProgress| {
+            region.is_none_or(|region| region.as_str() == run.region)
+                && of_gaps.concerns_cluster(&run.cluster)
+        };
+        gaps.add_progress(hsm_progress, is_searched, env.clock.now());
+        let (reasons, notes) = gaps.into_reasons_and_notes();
+        coverage.gaps.extend(reasons);
+        coverage.notes.extend(notes);
+    }
     coverage.gaps.extend(unfetched_periods(&scan));
     let lacks_standby = archived::lacks_standby(
         &audit_folder(data),
@@ -246,27 +266,24 @@ pub(super) fn search(
     Ok(coverage)
 }
 
-/// Returns a message for each part of `period` in which the HSM uses that `filter` seeks may be missing.
-fn hsm_gaps(
+/// Adds the gaps that `filter` selects, and that were logged from `start` on.
+fn add_hsm_gaps(
+    gaps: &mut HsmGaps,
     scan: &mut ForwardScan<'_>,
     listed: &[PathBuf],
     filter: &Filter,
     region: Option<&Region>,
-    period: &RangeInclusive<UnixMillis>,
-) -> Result<BTreeSet<String>, BoxError> {
-    let mut gaps = HsmGaps::new(period.clone());
-    if let Some(filter) = filter.of_hsm_gaps() {
-        let since_start = *period.start()..=UnixMillis(i64::MAX);
-        scan.scan(listed, &filter, &since_start, |record| {
-            for event in cloudtrail::events(record) {
-                if filter.matches(&event) && region.is_none_or(|region| *region == record.region) {
-                    gaps.add(&event.json());
-                }
+    start: UnixMillis,
+) -> Result<(), BoxError> {
+    scan.scan(listed, filter, &(start..=UnixMillis(i64::MAX)), |record| {
+        for event in cloudtrail::events(record) {
+            if filter.matches(&event) && region.is_none_or(|region| *region == record.region) {
+                gaps.add(&event.json());
             }
-            ControlFlow::<()>::Continue(())
-        })?;
-    }
-    Ok(gaps.into_reasons())
+        }
+        ControlFlow::<()>::Continue(())
+    })?;
+    Ok(())
 }
 
 /// Returns when a copy of a server was last put into service, according to these segments.

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 
 use super::assets::{folder_mark, may_change_folder_of};
 use super::sessions::STARTING_OPERATIONS;
-use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery};
+use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery, USE_HSM_KEY};
 use crate::log::Summary;
 use crate::name::{Name, session_name};
 use crate::record::Outcome;
@@ -68,6 +68,10 @@ pub struct Filter {
     /// Whether the search returns the last time of each [`Use`](super::Use) instead of events.
     #[cbor(n(9), default)]
     pub is_summary: bool,
+    /// Of the events after this Unix time in milliseconds, it selects only the totals of an HSM's
+    /// uses that began by then.
+    #[n(10)]
+    pub uses_until: Option<i64>,
 }
 
 /// A class of outcomes.
@@ -209,6 +213,7 @@ impl Filter {
             id.eq_ignore_ascii_case(&event.record.request_id) || id.eq_ignore_ascii_case(&event.id)
         };
         self.outcome.is_none_or(|wanted| event.has_outcome(wanted))
+            && self.uses_until.is_none_or(|end| event.began().0 <= end)
             && (self.operations.is_empty() || self.operations.iter().any(is_operation))
             && self.request.as_ref().is_none_or(is_request)
             && !(self.excludes_console_reads && event.is_console_read())
@@ -235,7 +240,9 @@ impl Filter {
             summary.may_name(name) || EVENTS_OF_S3.iter().any(is_renamed)
         };
         let has_name = |name: &String| summary.may_name(name);
+        let may_begin_by = |end: i64| summary.period().0.0 <= end || summary.may_name(USE_HSM_KEY);
         self.outcome.is_none_or(has_outcome)
+            && self.uses_until.is_none_or(may_begin_by)
             && (self.operations.is_empty() || self.operations.iter().any(has_operation))
             && (self.principal.is_none()
                 || self

@@ -5,6 +5,9 @@
 
 use std::fmt::Write;
 
+use strongroom_aws::time::parse_iso8601;
+use strongroom_base::UnixMillis;
+
 use super::{Event, Filter, OutcomeFilter};
 use crate::name::Name;
 use crate::record::Record;
@@ -73,7 +76,30 @@ impl Record {
     }
 }
 
+impl Event<'_> {
+    /// Returns the time of the first use for a total, and else the time of the event.
+    pub(super) fn began(&self) -> UnixMillis {
+        let first = self.record.hsm_detail("first").and_then(parse_iso8601);
+        first.map_or(self.time(), |first| first.min(self.time()))
+    }
+}
+
 impl Filter {
+    /// Makes a search that ends at `end` find all uses of HSM keys until then, although a total is
+    /// logged after its uses. Returns the time until which the log must be read.
+    pub fn include_late_totals(&mut self, end: UnixMillis) -> UnixMillis {
+        if self.is_summary || self.of_hsm_gaps().is_none() {
+            return end;
+        }
+        self.uses_until = Some(end.0);
+        UnixMillis(i64::MAX)
+    }
+
+    /// Returns whether a filter from [`Self::of_hsm_gaps`] selects the gaps of the cluster `id`.
+    pub fn concerns_cluster(&self, id: &str) -> bool {
+        self.resource.is_none() || self.resources().any(|name| name == id)
+    }
+
     /// Returns the filter for the gaps that can hide events from this one, whose names must have
     /// been resolved. A search that asks for neither an HSM's names, nor its uses, nor all
     /// refusals has none.

@@ -75,7 +75,7 @@ function lastUseOf({ LastUse: last, UnusedSince: since }) {
 }
 
 /** @param {HsmUseCoverage} coverage */
-function coverageNotes({ RecordedSince, Gaps }) {
+function coverageNotes({ RecordedSince, CompleteUntil, Gaps }) {
   if (RecordedSince === undefined) return notice("warning", "The uses of this cluster's keys are not recorded yet");
   const hidden = Gaps.length - GAPS_SHOWN;
   const shown = Gaps.slice(-GAPS_SHOWN).map(({ From, Until, HsmId, Cause }) => [
@@ -93,5 +93,6 @@ function coverageNotes({ RecordedSince, Gaps }) {
         hidden > 0 && `The key report also has ${count(hidden, "earlier period")}.`,
       ),
     note("Uses are recorded since ", timestamp(RecordedSince), "."),
+    CompleteUntil !== undefined && note("Uses after ", timestamp(CompleteUntil), " may not be shown yet."),
   ];
 }

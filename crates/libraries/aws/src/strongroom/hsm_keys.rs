@@ -58,6 +58,7 @@ structure! {
     HsmUseCoverage {
         recorded_since: EventTime = "RecordedSince";
         complete_since: EventTime = "CompleteSince";
+        complete_until: EventTime = "CompleteUntil";
         gaps: HsmUseGapList = "Gaps", required;
     }
 }

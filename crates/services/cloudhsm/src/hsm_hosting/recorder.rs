@@ -85,6 +85,8 @@ struct Recorder {
     complete_until: UnixMillis,
     /// The period of the uses for which the HSM had no room, until its gap is stored.
     overflow: Option<(UnixMillis, UnixMillis)>,
+    /// Whether the stored progress says that the HSM has a backlog.
+    is_stored_as_behind: bool,
     is_drained: bool,
 }
 
@@ -143,6 +145,7 @@ impl Recording {
             taken_until: now,
             complete_until: now,
             overflow: None,
+            is_stored_as_behind: false,
             is_drained: false,
         };
         let (stop, requests) = watch::channel(None);
@@ -230,23 +233,26 @@ impl Recorder {
         phase.send_replace(Phase::Recording);
         self.report(opened.err());
         let (mut minute, mut advanced) = (Instant::now(), Instant::now());
-        let mut first_left = FIRST_PER_MINUTE_MAX;
+        let (mut first_left, mut has_backlog) = (FIRST_PER_MINUTE_MAX, false);
         while !*has_stopped.borrow_and_update() {
             let _tick = timeout(TICK, has_stopped.changed()).await;
             let mut results = vec![self.log(UseQueue::First, &mut first_left).await];
             results.push(self.open().await);
+            // A backlog begins when a queue uses up its budget, and ends with a minute in which none does.
+            has_backlog |= first_left == 0;
             if minute.elapsed() >= MINUTE {
-                (minute, first_left) = (Instant::now(), FIRST_PER_MINUTE_MAX);
                 // This comes before the minute's totals, whose last uses are not stored yet.
-                results.push(self.store_progress(&mut advanced).await);
-                results.push(
-                    self.log(UseQueue::Allowed, &mut { ALLOWED_PER_MINUTE_MAX })
-                        .await,
-                );
-                results.push(
-                    self.log(UseQueue::Denied, &mut { DENIED_PER_MINUTE_MAX })
-                        .await,
-                );
+                results.push(self.store_progress(&mut advanced, has_backlog).await);
+                let (mut allowed_left, mut denied_left) =
+                    (ALLOWED_PER_MINUTE_MAX, DENIED_PER_MINUTE_MAX);
+                results.push(self.log(UseQueue::Allowed, &mut allowed_left).await);
+                results.push(self.log(UseQueue::Denied, &mut denied_left).await);
+                has_backlog = [first_left, allowed_left, denied_left].contains(&0);
+                (minute, first_left) = (Instant::now(), FIRST_PER_MINUTE_MAX);
+            }
+            has_backlog |= !self.unwritten.is_empty();
+            if has_backlog && !self.is_stored_as_behind {
+                results.push(self.store_progress(&mut advanced, true).await);
             }
             match results.into_iter().find_map(Result::err) {
                 Some(RecordError::HsmEnded) => return Some(GapCause::HsmKilled),
@@ -280,7 +286,8 @@ impl Recorder {
 
     async fn drain(&mut self) -> Result<(), RecordError> {
         for queue in UseQueue::ALL {
-            self.log(*queue, &mut { usize::MAX }).await?;
+            let mut unlimited = usize::MAX;
+            self.log(*queue, &mut unlimited).await?;
         }
         Ok(())
     }
@@ -345,13 +352,20 @@ impl Recorder {
         Ok(())
     }
 
-    /// Stores the gap of an overflow, and the progress if it is due since the time `advanced`.
-    async fn store_progress(&mut self, advanced: &mut Instant) -> Result<(), RecordError> {
+    /// Stores the gap of an overflow, and the progress if it is due since the time `advanced`, or
+    /// if a backlog begins, lasts or ends.
+    async fn store_progress(
+        &mut self,
+        advanced: &mut Instant,
+        is_behind: bool,
+    ) -> Result<(), RecordError> {
         let core = self.core()?;
         self.store_overflow(&core).await?;
-        if advanced.elapsed() >= PROGRESS_INTERVAL {
-            self.run.advance(&core, self.complete_until).await?;
-            *advanced = Instant::now();
+        if advanced.elapsed() >= PROGRESS_INTERVAL || is_behind || self.is_stored_as_behind {
+            self.run
+                .advance(&core, self.complete_until, is_behind)
+                .await?;
+            (*advanced, self.is_stored_as_behind) = (Instant::now(), is_behind);
         }
         Ok(())
     }

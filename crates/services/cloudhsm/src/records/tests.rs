@@ -189,6 +189,7 @@ fn the_bytes_of_the_records_of_use_do_not_change() {
             hsm: "h".into(),
             run: Some(3),
             complete_until: Millis(4),
+            behind_since: None,
         }],
         gaps: vec![HsmGapRecord {
             hsm: "h".into(),

@@ -9,7 +9,7 @@ use super::model::{
 };
 use crate::access::subjects::Access;
 
-const COLUMNS: [&str; 35] = [
+const COLUMNS: [&str; 36] = [
     "row",
     "resource",
     "name",
@@ -45,6 +45,7 @@ const COLUMNS: [&str; 35] = [
     "unused_since",
     "recorded_since",
     "complete_since",
+    "complete_until",
 ];
 const COMPLETENESS: &str = "This file is incomplete unless its last row is a summary.";
 

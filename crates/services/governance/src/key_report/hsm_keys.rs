@@ -143,6 +143,7 @@ fn cluster_entry(
         id: name.id.clone(),
         recorded_since: coverage.recorded_since.map(date),
         complete_since: coverage.complete_since.map(date),
+        complete_until: coverage.complete_until.map(date),
         gaps: coverage.gaps.0.iter().map(gap_entry).collect(),
         findings: Vec::from_iter(findings),
     }

@@ -157,6 +157,7 @@ pub(super) struct HsmClusterEntry {
     pub id: String,
     pub recorded_since: Option<String>,
     pub complete_since: Option<String>,
+    pub complete_until: Option<String>,
     pub gaps: Vec<HsmGapEntry>,
     pub findings: Vec<Finding>,
 }
@@ -401,10 +402,11 @@ impl DependentGroup {
 
 impl HsmClusterEntry {
     /// Returns the CSV column and the text of each property.
-    pub(super) fn properties(&self) -> [(&'static str, String); 2] {
+    pub(super) fn properties(&self) -> [(&'static str, String); 3] {
         [
             ("recorded_since", &self.recorded_since),
             ("complete_since", &self.complete_since),
+            ("complete_until", &self.complete_until),
         ]
         .map(|(column, time)| (column, time.as_deref().unwrap_or(NOT_RECORDED).to_owned()))
     }

@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
 use strongroom_core::identity::Caller;
-use strongroom_service_cloudhsm::inventory::{Gap, LastUse};
+use strongroom_service_cloudhsm::inventory::LastUse;
+use strongroom_service_cloudhsm::records::HsmGapRecord;
 
 use super::*;
 use crate::SERVICE;
@@ -41,17 +42,19 @@ fn a_key_is_unused_only_since_the_record_is_complete() {
         (Some(10), vec![30], None, Some(35), Some(35)),
         (Some(10), vec![30], Some(50), Some(35), Some(50)),
     ] {
-        let gaps = ends.iter().map(|end| Gap {
+        let gaps = ends.iter().map(|end| HsmGapRecord {
             hsm: "hsm-a".into(),
-            from: UnixMillis(15),
-            until: UnixMillis(*end),
+            from: UnixMillis(15).into(),
+            until: UnixMillis(*end).into(),
             cause: "hsm-killed".into(),
         });
         let recorded = Coverage {
             since: since.map(UnixMillis),
+            until: Some(UnixMillis(60)),
             gaps: gaps.collect(),
         };
         let coverage = describe_coverage(recorded, restored.map(UnixMillis));
+        assert_eq!(coverage.complete_until, Some(EventTime(UnixMillis(60))));
         let unused_since = describe_key(key(last_used), &coverage).unused_since;
         assert_eq!(
             unused_since.map(|time| time.0),

@@ -3,6 +3,7 @@ use std::sync::Mutex;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_audit::Outcome;
 use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
+use strongroom_core::audit::hsm_progress;
 use strongroom_core::metrics::Metrics;
 use strongroom_core::storage::repository::Changes;
 use strongroom_key_protocol::Code;
@@ -148,6 +149,10 @@ impl Fixture {
         (logged.collect(), listed.collect())
     }
 
+    fn progress(&self) -> Vec<hsm_progress::HsmProgress> {
+        hsm_progress::read(self.bench.core.audit.folder()).unwrap()
+    }
+
     fn expect_gap(&self, cause: &str) {
         assert_eq!(
             self.gaps(),
@@ -208,17 +213,24 @@ async fn a_serving_hsm_logs_a_bounded_number_of_first_uses_without_waiting_for_t
     let count = FIRST_PER_MINUTE_MAX + 5;
     let (recording, hsm) = fixture.start(MockHsm::with(UseQueue::First, count)).await;
     let logged = async {
-        while fixture.records(USE_HSM_KEY).len() < FIRST_PER_MINUTE_MAX {
+        while !fixture.progress().iter().any(|run| run.is_behind) {
             sleep(TICK / 10).await;
         }
     };
     timeout(MINUTE - TICK, logged).await.unwrap();
+    assert_eq!(fixture.records(USE_HSM_KEY).len(), FIRST_PER_MINUTE_MAX);
     assert_eq!(hsm.lock().unwrap().totals[&UseQueue::First].len(), 5);
+    // Searches and the inventory learn of the backlog at once, and agree on its start.
+    let coverage = inventory::coverage(&fixture.bench.core, &fixture.cluster).unwrap();
+    assert_eq!(coverage.until, Some(UnixMillis(1)));
+    assert_eq!(fixture.progress()[0].complete_until, 1);
+    assert_eq!(fixture.gaps().1, ["not-logged"]);
 
     // Deleting an HSM cancels its supervisor, and the server then still waits for the recorder.
     drop(recording);
     stop(&fixture.bench.core, MINUTE).await;
     assert_eq!(fixture.records(USE_HSM_KEY).len(), count);
+    assert_eq!(fixture.progress(), []);
 }
 
 #[tokio::test]
@@ -262,7 +274,7 @@ async fn coverage_begins_after_the_gaps_that_no_longer_fit() {
     }
     let coverage = inventory::coverage(&fixture.bench.core, &fixture.cluster).unwrap();
     assert!(coverage.gaps.len() < 99);
-    assert_eq!(coverage.since, Some(coverage.gaps[0].from));
+    assert_eq!(coverage.since, Some(coverage.gaps[0].from.into()));
 }
 
 #[tokio::test]

@@ -7,6 +7,7 @@ use strongroom_audit::cloudtrail::{
     HSM_USE_GAP, OutcomeFilter, USE_HSM_KEY, events, hsm_label_text,
 };
 use strongroom_aws::time::iso8601;
+use strongroom_core::audit::hsm_progress::{self, HsmProgress, ProgressFile};
 
 use super::search::{call, log_of};
 use super::*;
@@ -61,11 +62,11 @@ fn search(log: &Log, mut filter: Filter, (start, end): (i64, i64)) -> (Vec<i64>,
         found
     };
     let numbers = select(&filter).iter().map(|(number, _)| *number).collect();
-    let mut gaps = HsmGaps::new(UnixMillis(start)..=UnixMillis(end));
+    let mut gaps = HsmGaps::new(&filter, UnixMillis(start)..=UnixMillis(end));
     for (_, event) in filter.of_hsm_gaps().iter().flat_map(select) {
         gaps.add(&event);
     }
-    (numbers, gaps.into_reasons().len())
+    (numbers, gaps.into_reasons_and_notes().0.len())
 }
 
 fn of_key(name: &str) -> Filter {
@@ -145,4 +146,87 @@ fn a_label_is_found_as_it_was_given() {
         assert_eq!(search(&log, of_key(label), (0, 9)).0, [2, 4], "{label}");
     }
     assert_eq!(hsm_label_text("กุญแจ\u{202e}".as_bytes()), r"กุญแจ\u{202e}");
+}
+
+#[test]
+fn a_search_finds_the_totals_that_began_in_its_period_and_were_logged_later() {
+    let mut all = records();
+    for (number, first) in [(9001, 3000), (9002, 4000)] {
+        let first = iso8601(UnixMillis(first));
+        let details = [("clusterId", FIRST), ("object", "26"), ("first", &first)];
+        all.push(Record {
+            time: UnixMillis(number),
+            details: Some(Value::texts(details)),
+            ..records().remove(1)
+        });
+    }
+    let mut filter = Filter {
+        operations: vec![USE_HSM_KEY.to_owned(), HSM_USE_GAP.to_owned()],
+        ..Filter::default()
+    };
+    let end = UnixMillis(3999);
+    assert_eq!(Filter::default().include_late_totals(end), end);
+    assert_eq!(filter.include_late_totals(end), UnixMillis(i64::MAX));
+    assert_eq!(
+        search(&log_of(&all), filter, (0, end.0)).0,
+        [2, 4, 5, 6, 9001]
+    );
+}
+
+#[test]
+fn a_search_is_complete_only_until_the_progress_of_each_hsm() {
+    let (soon, overdue) = (9000, 3_600_000);
+    // Whether the server runs, whether the HSM has a backlog, the time, the end of the search, and
+    // the numbers of reasons and notes.
+    for (is_running, is_behind, now, end, expected) in [
+        (true, false, soon, 4999, (0, 0)),
+        (false, true, overdue, 4999, (0, 0)),
+        (true, false, soon, 5000, (1, 0)),
+        (true, false, soon, i64::MAX, (0, 1)),
+        (false, false, soon, i64::MAX, (1, 0)),
+        (true, true, soon, i64::MAX, (1, 0)),
+        (true, false, overdue, i64::MAX, (1, 0)),
+    ] {
+        let (folder, mut file) = (tempfile::tempdir().unwrap(), ProgressFile::default());
+        let runs = [FIRST, SECOND].map(|cluster| HsmProgress {
+            account: String::new(),
+            region: String::new(),
+            cluster: cluster.to_owned(),
+            hsm: "hsm-a".to_owned(),
+            complete_until: 5000,
+            is_behind,
+        });
+        file.write(folder.path(), runs.into()).unwrap();
+        let _server = is_running.then_some(file);
+        let filter = of_key(FIRST);
+        let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(end));
+        let is_searched = |run: &HsmProgress| filter.concerns_cluster(&run.cluster);
+        gaps.add_progress(
+            hsm_progress::read(folder.path()),
+            is_searched,
+            UnixMillis(now),
+        );
+        let (reasons, notes) = gaps.into_reasons_and_notes();
+        assert_eq!(
+            (reasons.len(), notes.len()),
+            expected,
+            "{is_running} {is_behind} {now} {end}"
+        );
+    }
+}
+
+#[test]
+fn a_sum_of_denied_uses_hides_no_success() {
+    let time = iso8601(UnixMillis(0));
+    let details = serde_json::json!({"clusterId": FIRST, "from": time, "until": time, "cause": "denied-overflow"});
+    let event = serde_json::json!({ "serviceEventDetails": details }).to_string();
+    for (outcome, expected) in [(None, 1), (Some(OutcomeFilter::Success), 0)] {
+        let filter = Filter {
+            outcome,
+            ..Filter::default()
+        };
+        let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(9));
+        gaps.add(&event);
+        assert_eq!(gaps.into_reasons_and_notes().0.len(), expected);
+    }
 }

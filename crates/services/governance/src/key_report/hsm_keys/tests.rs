@@ -62,6 +62,7 @@ fn a_key_is_reported_as_unused_only_if_the_record_covers_the_whole_period() {
         let coverage = HsmUseCoverage {
             recorded_since: since,
             complete_since: since,
+            complete_until: since.map(|_| EventTime(day(TODAY))),
             gaps: HsmUseGapList(Vec::new()),
         };
         let mut findings = cluster_entry(&scope(), &cluster(), day(created), &coverage).findings;
