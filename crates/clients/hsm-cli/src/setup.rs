@@ -97,7 +97,7 @@ impl<S: BackupServer> Arguments<S> {
         let mut server = Server::open(&self.api)?;
         let route = match self.address.is_empty() {
             true => Route::find(self.local.hsm_sockets(), server.host()?)?,
-            false => Route::given(&self.address)?,
+            false => Route::given(&self.address, &server.socket_addresses()?)?,
         };
         let passwords = Passwords {
             admin: password(ADMIN, self.admin_password_file.as_deref())?,

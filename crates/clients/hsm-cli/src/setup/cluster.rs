@@ -1,6 +1,7 @@
 //! The steps of `setup` that call the CloudHSM API.
 
 use std::fs;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 
@@ -71,6 +72,22 @@ impl Server {
     pub(super) fn host(&self) -> Result<String, CommandError> {
         let url = input::url(&self.0.url().map_err(failed)?).map_err(CommandError::new)?;
         Ok(url.host().unwrap_or_default().to_owned())
+    }
+
+    /// Returns the socket addresses of the endpoint. There are none if only a proxy can resolve it.
+    pub(super) fn socket_addresses(&self) -> Result<Vec<SocketAddr>, CommandError> {
+        let url = input::url(&self.0.url().map_err(failed)?).map_err(CommandError::new)?;
+        let default_port = if url.scheme_str() == Some("http") {
+            80
+        } else {
+            443
+        };
+        let (host, port) = (
+            url.host().unwrap_or_default(),
+            url.port_u16().unwrap_or(default_port),
+        );
+        let resolved = format!("{host}:{port}").to_socket_addrs();
+        Ok(resolved.map(Vec::from_iter).unwrap_or_default())
     }
 
     /// Returns the ID of the cluster that an earlier attempt has created.

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
@@ -33,13 +33,14 @@ pub(super) enum Route {
 }
 
 impl Route {
-    /// Takes `addresses` if one of them can be reached, as a client then fails over to it.
-    pub(super) fn given(addresses: &[String]) -> Result<Self, CommandError> {
+    /// Takes `addresses` if one of them can be reached, as a client then fails over to it. `api` has
+    /// the addresses of the endpoint.
+    pub(super) fn given(addresses: &[String], api: &[SocketAddr]) -> Result<Self, CommandError> {
         let mut causes = Vec::new();
         for address in addresses {
             let checked = match is_folder(address) {
                 true => check_folder(Path::new(address)),
-                false => check_listener(address),
+                false => check_listener(address, api),
             };
             match checked {
                 Ok(()) => return Ok(Self::Given(addresses.to_vec())),
@@ -61,7 +62,7 @@ impl Route {
             Ok(sockets) => return Ok(Self::Local { sockets, host }),
             Err(cause) => cause,
         };
-        match check_listener(&host) {
+        match check_listener(&host, &[]) {
             Ok(()) => Ok(Self::Remote(host)),
             Err(remote) => Err(CommandError::new(format!(
                 "The HSMs would be unreachable: {local}; {remote}. Name the local server with --config or --data, or its [hsm] listener with --address"
@@ -120,16 +121,38 @@ fn check_folder(sockets: &Path) -> Result<(), BoxError> {
     }
 }
 
-/// Fails unless `address` accepts a connection. The server listens even before it has an HSM.
-fn check_listener(address: &str) -> Result<(), BoxError> {
+/// Fails unless `address` accepts a connection, and is none of `api`. The server listens even
+/// before it has an HSM, but completes no handshake until then.
+fn check_listener(address: &str, api: &[SocketAddr]) -> Result<(), BoxError> {
     let address = Endpoint::parse_address(address)?;
     let fault = |error: io::Error| format!("{address}: {error}");
     let mut failure = io::Error::from(ErrorKind::NotFound);
     for resolved in address.to_socket_addrs().map_err(fault)? {
+        if api.contains(&resolved) {
+            return Err(
+                format!("{address} is the server's API, and not its [hsm] listener").into(),
+            );
+        }
         match TcpStream::connect_timeout(&resolved, CONNECT_TIMEOUT) {
             Ok(_) => return Ok(()),
             Err(error) => failure = error,
         }
     }
     Err(fault(failure).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::check_listener;
+
+    #[test]
+    fn the_port_of_the_api_is_no_listener_of_hsms() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        check_listener(&address.to_string(), &[]).unwrap();
+        let error = check_listener(&address.to_string(), &[address]).unwrap_err();
+        assert!(error.to_string().contains("the server's API"), "{error}");
+    }
 }
