@@ -2,12 +2,27 @@
 
 import re
 import shutil
+import sys
 from collections.abc import Iterator
 
 import pytest
-from cluster import until
-from hsm_uses import LABEL, create_key, gaps, sign, signatures, totals
+from cluster import PASSWORD, until
+from hsm_uses import LABEL, create_key, events, gaps, sign, signatures, totals
 from production import Production, open_server
+
+# Wraps a session key and a token key. The client asks for the length of each result first.
+WRAP = """
+import sys
+import pkcs11
+from pkcs11 import Attribute, KeyType, Mechanism
+
+token = next(pkcs11.lib(sys.argv[1]).get_tokens())
+with token.open(rw=True, user_pin=sys.argv[2]) as session:
+    wrapping = session.generate_key(KeyType.AES, 256, label="kek", store=True, template={Attribute.WRAP: True})
+    for store in (False, True):
+        key = session.generate_key(KeyType.AES, 256, label="dek", store=store, template={Attribute.EXTRACTABLE: True})
+        assert len(wrapping.wrap_key(key, mechanism=Mechanism.AES_KEY_WRAP)) == 40
+"""
 
 
 @pytest.fixture
@@ -59,3 +74,22 @@ def test_a_restore_leaves_a_gap_even_after_an_orderly_stop(server: Production) -
     server.run(server.program, "anchor", "accept", "--config", "server.toml", "--backup", time)
     [gap] = until(lambda: gaps(server), bool)
     assert (gap["clusterId"], gap["cause"]) == (cluster.id, "restore")
+
+
+def test_a_wrap_counts_once_and_a_search_after_a_kill_is_incomplete(server: Production) -> None:
+    cluster = server.active_cluster()
+    server.run(sys.executable, "-c", WRAP, server.module, f"alice:{PASSWORD}", STRONGROOM_PKCS11=cluster.configuration)
+    search = [server.program, "audit", "list", f"--data={server.data}", "--key=kek", "--format=csv"]
+    assert "not-logged" not in server.run(*search)
+    server.operate("seal")
+    assert sum(int(total["count"]) for total in totals(server) if total["use"] == "wrap") == 2
+    assert [event["label"] for event in events(server, "CN_WRAP_KEY")] == ["dek"]
+    assert "not-logged" not in server.run(*search)
+
+    server.unseal()
+    cluster.wait("ACTIVE", 1)
+    server.process.kill()
+    server.process.wait()
+    assert "not-logged" in server.run(*search)
+    server.start()
+    assert "not-logged" in server.run(*search)
