@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 
 /// How long to wait for the next line of a paste.
 const PASTE_PAUSE: Timespec = Timespec {
@@ -18,6 +18,9 @@ const PIPE_PAUSE: Timespec = Timespec {
     tv_nsec: 0,
 };
 
+/// `_POSIX_VDISABLE`, the value that turns a special key off.
+const KEY_DISABLED: u8 = if cfg!(target_os = "macos") { 0xff } else { 0 };
+
 /// Returns a standard stream as a file, which has no buffer.
 pub fn duplicate(stream: impl AsFd) -> io::Result<File> {
     stream.as_fd().try_clone_to_owned().map(File::from)
@@ -28,6 +31,12 @@ pub(super) fn without_echo<T>(read: impl FnOnce() -> T) -> io::Result<T> {
     let shown = tcgetattr(io::stdin())?;
     let mut hidden = shown.clone();
     hidden.local_modes.remove(LocalModes::ECHO);
+    // A shell turns the echo on when a command is suspended, and leaves it on when it continues.
+    hidden.special_codes[SpecialCodeIndex::VSUSP] = KEY_DISABLED;
+    #[cfg(target_os = "macos")]
+    {
+        hidden.special_codes[SpecialCodeIndex::VDSUSP] = KEY_DISABLED;
+    }
     tcsetattr(io::stdin(), OptionalActions::Flush, &hidden)?;
     let result = read();
     tcsetattr(io::stdin(), OptionalActions::Flush, &shown)?;
