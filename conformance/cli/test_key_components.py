@@ -60,10 +60,13 @@ def ceremony(me: Workstation, command: str, *dialogue: tuple[str, str]) -> tuple
                     assert piece, screen
                     screen += piece
                 assert re.search(r"VmLck:\s+[1-9]", Path(f"/proc/{process.pid}/status").read_text())
+                # After Ctrl-Z, a shell would turn the echo on again.
+                assert termios.tcgetattr(keyboard)[6][termios.VSUSP] == b"\0"
                 os.write(keyboard, answer.encode())
             while piece := read():
                 screen += piece
             assert termios.tcgetattr(keyboard)[3] & termios.ECHO
+            assert termios.tcgetattr(keyboard)[6][termios.VSUSP] == b"\x1a"
             return process.wait(WAIT_SECONDS), screen
         finally:
             process.kill()
@@ -101,11 +104,12 @@ def test_a_custodian_corrects_a_component(me: Workstation) -> None:
         component(1, FIRST.hex(":")),
         YES,
         component(2, FIRST.hex()),
+        component(2, "00" * 16 + FIRST[16:].hex()),
         component(2, SECOND.hex()),
         YES,
     )
     assert status == 0, screen
-    for reason in ("it has 63 digits", "all zeros", "repeats an earlier component", VALUES):
+    for reason in ("it has 63 digits", "all zeros", "is padded", "repeats an earlier component", VALUES):
         assert reason in screen
     assert "c7c7c7c7" not in screen
 

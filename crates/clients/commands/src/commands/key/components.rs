@@ -15,6 +15,8 @@ use crate::{BoxError, output, platform};
 pub(super) const COMPONENTS_MAX: u8 = 9;
 const KEY_BYTES: usize = 32;
 const DIGITS: usize = 2 * KEY_BYTES;
+/// A run of this many bytes `00` or `FF` is padding. One random component in 2^58 has such a run.
+const PADDING_BYTES: usize = 8;
 /// Room for a component with a separator of several bytes after each digit.
 const LINE_BYTES_MAX: usize = 512;
 /// How often a custodian is asked for a component, or for its confirmation.
@@ -35,6 +37,11 @@ enum Fault {
     Length(usize),
     #[error("it is all zeros, so it adds nothing to the key")]
     Zero,
+    #[error(
+        "it is padded with 0 or F, so it hides only a part of the key; ask the sender for random \
+         components of full length"
+    )]
+    Padded,
     #[error("it repeats an earlier component")]
     Repeated,
     #[error("it cancels earlier components, so fewer custodians would know the key")]
@@ -95,6 +102,7 @@ impl Components {
         let mut subsets = 0..1_u32 << earlier.len();
         let cancelled = subsets.find(|subset| is_xor_of(next, earlier, *subset));
         match cancelled.map(|subset| subset.count_ones() as usize) {
+            None if is_padded(next) => Err(Fault::Padded),
             None => Ok(next),
             Some(0) => Err(Fault::Zero),
             Some(1) => Err(Fault::Repeated),
@@ -181,6 +189,14 @@ fn is_xor_of(component: &[u8], others: &[[u8; KEY_BYTES]], subset: u32) -> bool 
         parts.fold(*byte, |sum, part| sum ^ part)
     });
     differences.fold(0, |any, difference| any | difference) == 0
+}
+
+/// Returns whether `component` is a piece of a key that was filled up to the full length.
+fn is_padded(component: &[u8]) -> bool {
+    component.windows(PADDING_BYTES).any(|run| {
+        let differences = |filler: u8| run.iter().fold(0, |any, byte| any | (byte ^ filler));
+        differences(0x00) == 0 || differences(0xff) == 0
+    })
 }
 
 /// Returns zeros that stay out of swap, and are wiped on drop. They must never grow.

@@ -60,10 +60,22 @@ fn every_component_must_add_to_the_key() {
         (4, &["01", "02", "04", "05"], Some(Fault::Cancels)),
         (4, &["01", "02", "04", "0f"], None),
     ];
-    for (count, last_bytes, fault) in cases {
-        let typed = Vec::from_iter(last_bytes.iter().map(|byte| format!("{byte:0>64}")));
+    for (count, bytes, fault) in cases {
+        let typed = Vec::from_iter(bytes.iter().map(|byte| byte.repeat(KEY_BYTES)));
         let typed = Vec::from_iter(typed.iter().map(String::as_str));
-        assert_eq!(enter(count, &typed).err(), fault, "{last_bytes:?}");
+        assert_eq!(enter(count, &typed).err(), fault, "{bytes:?}");
+    }
+}
+
+#[test]
+fn a_padded_part_of_a_key_is_refused() {
+    for filler in ["00", "ff"] {
+        for (before, run) in [(16, 16), (0, 16), (0, 8), (11, 8), (24, 8), (11, 7)] {
+            let after = KEY_BYTES - before - run;
+            let typed = ["a5".repeat(before), filler.repeat(run), "c7".repeat(after)].concat();
+            let expected = (run > 7).then_some(Fault::Padded);
+            assert_eq!(enter(2, &[&typed]).err(), expected, "{typed}");
+        }
     }
 }
 
