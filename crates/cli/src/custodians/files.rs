@@ -1,12 +1,13 @@
 //! The files of encrypted shares. They are durable before their slot is, so that no interruption
 //! leaves a slot whose shares nobody has.
 
-use std::fs::{self, File, OpenOptions, Permissions};
+use std::fs::{self, File, Metadata, OpenOptions, Permissions, TryLockError};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{Access, access};
+use rustix::fs::{Access, Mode, OFlags, access, open};
+use rustix::process::geteuid;
 use strongroom_admin::custodians::NewCustodian;
 use strongroom_base::Secret;
 
@@ -22,14 +23,22 @@ pub(crate) struct ShareFiles<'c> {
 }
 
 impl<'c> ShareFiles<'c> {
-    /// Checks that [`Self::create`] would succeed, before anybody is asked for a secret.
+    /// Checks that [`Self::create`] would succeed, before anybody is asked for a secret. The caller
+    /// has checked that the server has no slot of this name.
     pub(crate) fn check(custodians: &Custodians, folder: &Path) -> Result<(), BoxError> {
         // The dot makes this fail for anything but a folder.
         let usable = access(folder.join("."), Access::WRITE_OK);
         usable.map_err(|error| fault(folder, &error.into()))?;
         let mut paths = custodians.files().map(|(name, _)| folder.join(name));
-        match paths.find(|path| path.symlink_metadata().is_ok()) {
-            Some(path) => Err(fault(&path, &ErrorKind::AlreadyExists.into())),
+        match paths.find(|path| path.symlink_metadata().is_ok_and(|it| !is_unused(&it))) {
+            Some(path) => Err(format!(
+                "{} already exists, but this server has no slot {}; if an interrupted or abandoned \
+                 ceremony left the file, delete it; otherwise it may be the only copy of a share \
+                 for a backup or another server, so choose another --share-folder",
+                path.display(),
+                custodians.slot
+            )
+            .into()),
             None => Ok(()),
         }
     }
@@ -44,7 +53,7 @@ impl<'c> ShareFiles<'c> {
         };
         for (name, _) in custodians.files() {
             let path = path.join(name);
-            match OpenOptions::new().write(true).create_new(true).open(&path) {
+            match claim(&path) {
                 Ok(file) => created.files.push((path, file)),
                 Err(error) => {
                     created.discard();
@@ -73,6 +82,36 @@ impl<'c> ShareFiles<'c> {
             let _removed = fs::remove_file(path);
         }
     }
+}
+
+/// Creates and locks the file `path`, or takes over the empty one that an interrupted command left.
+fn claim(path: &Path) -> io::Result<File> {
+    let (file, is_new) = match OpenOptions::new().write(true).create_new(true).open(path) {
+        Ok(file) => (file, true),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            let flags = OFlags::WRONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+            let existing = open(path, flags, Mode::empty()).map_err(|_| error)?;
+            (File::from(existing), false)
+        }
+        Err(error) => return Err(error),
+    };
+    // The files of a command that still runs are empty too, and only its lock tells them apart.
+    let is_claimed = match file.try_lock() {
+        Ok(()) if is_new => file.metadata()?.len() == 0,
+        Ok(()) => is_unused(&file.metadata()?),
+        Err(TryLockError::WouldBlock) => false,
+        // On a file system without locks, no file is ever taken over.
+        Err(TryLockError::Error(_)) => is_new,
+    };
+    match is_claimed {
+        true => Ok(file),
+        false => Err(ErrorKind::AlreadyExists.into()),
+    }
+}
+
+/// Returns whether this is an empty file of this user, which has no other name.
+fn is_unused(file: &Metadata) -> bool {
+    file.is_file() && file.len() == 0 && file.nlink() == 1 && file.uid() == geteuid().as_raw()
 }
 
 fn write(mut file: &File, text: &str) -> io::Result<()> {

@@ -8,11 +8,11 @@
 )]
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, ErrorKind};
 
 use age::{pq, x25519};
 use strongroom_admin::custodians::RECIPIENT_BYTES_MAX;
-use strongroom_base::{Secret, hex};
+use strongroom_base::{hex, input, saved};
 use strongroom_crypto::digest::sha256;
 use strongroom_crypto::exchange::seal_to;
 
@@ -58,19 +58,18 @@ pub(crate) enum Error {
 impl Recipient {
     /// Reads a recipient, or the file that `value` names.
     pub(super) fn read(value: &str) -> Result<Self, Error> {
-        let text = value.trim().to_ascii_lowercase();
-        let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric());
-        if (text.starts_with("age1") && is_word) || is_private(&text) {
+        let text = input::trim(value).to_ascii_lowercase();
+        let bare = without_caption(&text);
+        let is_word = bare.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        if (bare.starts_with("age1") && is_word) || is_private(&text) {
             return Self::parse(&text);
         }
-        let mut content = Secret::new(Vec::new());
-        let read = File::open(value)
-            .and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(content.expose_mut()));
-        match read {
-            Ok(_) => {
+        match File::open(value).and_then(|file| saved::read_text(file, FILE_BYTES_MAX)) {
+            Ok(mut content) => {
                 content.expose_mut().make_ascii_lowercase();
-                Self::parse(str::from_utf8(content.expose()).map_err(|_| Error::Invalid)?)
+                Self::parse(content.expose())
             }
+            Err(error) if error.kind() == ErrorKind::InvalidData => Err(Error::Invalid),
             Err(_) if is_foreign(&text) => Err(Error::Unsupported),
             Err(error) => Err(Error::Unreadable(error)),
         }
@@ -89,13 +88,17 @@ impl Recipient {
         if is_private(text) {
             return Err(Error::Private);
         }
-        let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-        let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-        let line = match (lines.next(), lines.next()) {
-            (Some(line), _) if is_foreign(line) => return Err(Error::Unsupported),
-            (Some(line), None) => line,
-            _ => return Err(Error::NotOne),
-        };
+        let lines = text.lines().map(without_caption);
+        let lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
+        if lines.iter().copied().any(is_foreign) {
+            return Err(Error::Unsupported);
+        }
+        // Mail wraps long lines. The rest of a recipient has no `1`, so it cannot look like a start.
+        if lines.is_empty() || lines.iter().skip(1).any(|line| line.starts_with("age1")) {
+            return Err(Error::NotOne);
+        }
+        let joined = lines.concat();
+        let line = joined.as_str();
         // BIP 173: the last `1` ends the prefix, which names the type.
         let key = match line.rsplit_once('1') {
             Some(("age", _)) if is_sound(line) => line.parse().map(Key::X25519),
@@ -115,6 +118,12 @@ impl Recipient {
             label,
         })
     }
+}
+
+/// Trims a line in lower case, and removes the words that `age-keygen -o` prints before a recipient.
+fn without_caption(line: &str) -> &str {
+    let line = input::trim(line);
+    line.strip_prefix("public key:").map_or(line, input::trim)
 }
 
 fn is_private(text: &str) -> bool {

@@ -27,6 +27,9 @@ fn unusable_and_repeated_recipients_are_refused_without_being_shown() {
     };
     let mut key = exchange::Recipient::generate().public();
     let alice = encode("age", &key);
+    let (utf16, marked) = (folder.path().join("utf16"), format!("\u{feff}{alice}\r\n"));
+    let bytes = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    std::fs::write(&utf16, bytes).unwrap();
     key[31] |= 0x80;
     let private = pq::Identity::generate().to_string();
     let private = private.expose_secret();
@@ -34,6 +37,17 @@ fn unusable_and_repeated_recipients_are_refused_without_being_shown() {
         (alice.clone(), "same recipient"),
         (format!(" {} ", alice.to_uppercase()), "same recipient"),
         (file("a", &format!("# A\r\n{alice}\r\n")), "same recipient"),
+        (format!("Public key: {alice}"), "same recipient"),
+        (format!("{alice}\u{200b}"), "same recipient"),
+        (
+            file("f", &format!("Public key: {alice}\u{200b}\n")),
+            "same recipient",
+        ),
+        (
+            file("g", &format!("{}\r\n{}\r\n", &alice[..40], &alice[40..])),
+            "same recipient",
+        ),
+        (utf16.to_str().unwrap().to_owned(), "same recipient"),
         (encode("age", &key), "not a valid"),
         (encode("age", &[0; 32]), "not a valid"),
         (alice[..61].to_owned(), "not a valid"),
@@ -62,6 +76,7 @@ fn each_file_opens_only_for_its_custodian_and_is_never_replaced() {
     let folder = tempfile::tempdir().unwrap();
     let files = ShareFiles::create(&custodians, folder.path()).unwrap();
     let recorded = files.fill(&shares).unwrap();
+    drop(files);
     assert!(recorded.iter().all(|it| it.recipient.contains("sha256:")));
     assert!(ShareFiles::check(&custodians, folder.path()).is_err());
     assert!(ShareFiles::create(&custodians, folder.path()).is_err());
@@ -72,6 +87,33 @@ fn each_file_opens_only_for_its_custodian_and_is_never_replaced() {
         assert_eq!(decrypted, expected.as_bytes());
         assert!(age::decrypt(&identities[1 - index], &file).is_err());
     }
+}
+
+#[test]
+fn empty_files_are_taken_over_only_after_their_command_has_ended() {
+    let [alice, bob] = [(); 2].map(|()| encode("age", &exchange::Recipient::generate().public()));
+    let custodians = parse(&[&alice, &bob]).unwrap().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let running = ShareFiles::create(&custodians, folder.path()).unwrap();
+    assert!(ShareFiles::create(&custodians, folder.path()).is_err());
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 2);
+    drop(running);
+
+    let interrupted = tempfile::tempdir().unwrap();
+    let (first, target) = (
+        interrupted.path().join("new-share-1.age"),
+        folder.path().join("empty"),
+    );
+    std::fs::write(&target, "").unwrap();
+    std::os::unix::fs::symlink(&target, &first).unwrap();
+    assert!(ShareFiles::create(&custodians, interrupted.path()).is_err());
+    std::fs::rename(&target, &first).unwrap();
+    ShareFiles::check(&custodians, interrupted.path()).unwrap();
+    let files = ShareFiles::create(&custodians, interrupted.path()).unwrap();
+    let shares = generate_shares(&[1; 16], 2, 2, &*Env::system().random).unwrap();
+    files.fill(&shares).unwrap();
+    let refusal = ShareFiles::check(&custodians, interrupted.path()).unwrap_err();
+    assert!(refusal.to_string().contains("has no slot new"), "{refusal}");
 }
 
 proptest! {
