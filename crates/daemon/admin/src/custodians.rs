@@ -8,7 +8,9 @@ use strongroom_audit::{Record, Value};
 use strongroom_base::{Secret, hex};
 use strongroom_core::audit::server_events::{encoded, of_server};
 use strongroom_core::failure::Failure;
-use strongroom_core::storage::records::custodians::{CustodianRecord, CustodiansRecord};
+use strongroom_core::storage::records::custodians::{
+    CustodianRecord, CustodiansRecord, RemovedSlotRecord,
+};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_crypto::hmac::HmacSha256;
@@ -26,6 +28,8 @@ pub const STATEMENT: &str = "I have decrypted this share, and accept the duties 
 pub const RECIPIENT_BYTES_MAX: usize = 128;
 /// The length of an Ed25519 SubjectPublicKeyInfo (RFC 8410 §4).
 const VERIFIER_BYTES: usize = 44;
+/// The most removed slots on record. The newest one also stands for the backups of all before it.
+const REMOVED_SLOTS_MAX: usize = 16;
 
 /// The custodian of a share of a new slot.
 #[derive(Clone, Serialize, Deserialize)]
@@ -84,7 +88,9 @@ pub(super) fn list(core: &Core, slots: &[SlotStatus]) -> Vec<ListedCustodian> {
         .read::<CustodiansRecord>(&CustodiansRecord::name());
     let stored = stored.inspect_err(|failure| tracing::debug!(%failure, "cannot read custodians"));
     let all = stored.ok().flatten().into_iter();
-    let current = all.flat_map(|it| it.record.0).filter(|it| is_of(slots, it));
+    let current = all
+        .flat_map(|it| it.record.custodians)
+        .filter(|it| is_of(slots, it));
     let describe = |custodian: CustodianRecord| ListedCustodian {
         slot: custodian.slot,
         share: custodian.share,
@@ -96,9 +102,29 @@ pub(super) fn list(core: &Core, slots: &[SlotStatus]) -> Vec<ListedCustodian> {
     current.map(describe).collect()
 }
 
-/// Returns whether `slot` has custodians, whose shares have never opened it.
+/// Returns whether `slot` has custodians, whose test is not recorded.
 pub(super) fn awaits_test(custodians: &[ListedCustodian], slot: &SlotStatus) -> bool {
     !slot.is_tested && custodians.iter().any(|it| it.slot == slot.info.name)
+}
+
+/// Returns what is missing from a slot that [awaits its test](awaits_test), and the remedy.
+pub(super) fn describe_missing_test(slot: &SlotStatus) -> (String, String) {
+    let (name, threshold) = (&slot.info.name, slot.info.threshold);
+    // Unsealing opens a slot, but does not change the seal, which records the test.
+    let (state, who) = match slot.is_opened {
+        true => (
+            "have opened it, but no test is recorded",
+            "a custodian".to_owned(),
+        ),
+        false => (
+            "have never opened it in a test",
+            format!("{threshold} custodians each"),
+        ),
+    };
+    (
+        format!("the shares of slot {name} {state}"),
+        format!("have {who} pipe their decrypted share to `strongroom slot test {name}`"),
+    )
 }
 
 /// Refuses to remove the slot `name` while a later one awaits the test of its custodians.
@@ -114,12 +140,13 @@ pub(super) fn check_removal(core: &Core, slots: &[SlotStatus], name: &str) -> Re
     }
     match from_removed.find(|slot| awaits_test(&custodians, slot)) {
         None => Ok(()),
-        Some(SlotStatus { info, .. }) => Err(Refusal::Refused(format!(
-            "slot {name} was not removed, because the shares of slot {new} have never opened it\n  \
-             have {threshold} custodians run `strongroom slot test {new}`, or remove slot {new} first",
-            new = info.name,
-            threshold = info.threshold,
-        ))),
+        Some(new) => {
+            let (cause, remedy) = describe_missing_test(new);
+            Err(Refusal::Refused(format!(
+                "slot {name} was not removed, because {cause}\n  {remedy}, or remove slot {} first",
+                new.info.name
+            )))
+        }
     }
 }
 
@@ -160,7 +187,9 @@ pub(super) async fn assign(
     let (expect, before) = core.records.read_replaceable::<CustodiansRecord>(&key)?;
     let before = before.unwrap_or_default();
     let mut record = before.clone();
-    record.0.retain(|custodian| is_of(slots, custodian));
+    record
+        .custodians
+        .retain(|custodian| is_of(slots, custodian));
     let mut changes = Changes::default();
     for (custodian, share) in new.iter().zip(1..=u8::MAX) {
         let custodian = CustodianRecord {
@@ -172,12 +201,38 @@ pub(super) async fn assign(
             acknowledged: None,
         };
         changes = audit(core, changes, "AssignShare", &custodian, None)?;
-        record.0.push(custodian);
+        record.custodians.push(custodian);
     }
     if record == before {
         return Ok(());
     }
     core.records.commit(changes.put(key, expect, &record)).await
+}
+
+/// Records that the slot `name` is about to leave `slots`, if it has no custodians and another slot
+/// has. Earlier backups then open without the custodians, which the key report must keep showing.
+pub(super) async fn record_removal(
+    core: &Core,
+    slots: &[SlotStatus],
+    name: &str,
+) -> Result<(), Failure> {
+    let current = list(core, slots);
+    if current.is_empty() || current.iter().any(|custodian| custodian.slot == name) {
+        return Ok(());
+    }
+    let key = CustodiansRecord::name();
+    let (expect, record) = core.records.read_replaceable::<CustodiansRecord>(&key)?;
+    let mut record = record.unwrap_or_default();
+    record.removed.retain(|removed| removed.slot != name);
+    if record.removed.len() >= REMOVED_SLOTS_MAX {
+        record.removed.remove(0);
+    }
+    record.removed.push(RemovedSlotRecord {
+        slot: name.to_owned(),
+        time: core.env.clock.now().into(),
+    });
+    let changes = Changes::default().put(key, expect, &record);
+    core.records.commit(changes).await
 }
 
 /// Records the acknowledgment `signature` of the custodian whose share derives `verifier`.
@@ -204,7 +259,7 @@ pub(super) async fn acknowledge(
             )
             .is_ok()
     };
-    let Some(custodian) = record.0.iter_mut().find(|it| is_signer(it)) else {
+    let Some(custodian) = record.custodians.iter_mut().find(|it| is_signer(it)) else {
         return Err(Refusal::because(
             "the acknowledgment was not made with a current share, or was already recorded; check \
              `strongroom slot list`",

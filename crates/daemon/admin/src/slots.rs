@@ -274,6 +274,10 @@ pub(super) async fn commit(
         let List(slots) = core.key_process.call(&GetStatus {}).await?.slots;
         custodians::assign(core, &slots, &slot.name, new).await?;
     }
+    if let SlotChange::Remove(name) = &command.change {
+        let List(slots) = core.key_process.call(&GetStatus {}).await?.slots;
+        custodians::record_removal(core, &slots, name).await?;
+    }
     let (authority, pending) = (&changed.authorized_by, &changed.pending);
     publish(core, folder, operation, &details, authority, pending).await?;
     Ok(changed)

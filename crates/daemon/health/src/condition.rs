@@ -59,7 +59,7 @@ conditions! {
     DeletionHeld "deletion_held" Warning "Scheduled deletions are suspended.";
     JobFailing "job_failing" Warning "A background job keeps failing or falls behind.";
     AutoUnsealFailing "auto_unseal_failing" Warning "A source of the unseal secret does not work.";
-    SharesUntested "shares_untested" Critical "The shares of a slot's custodians have never opened it.";
+    SharesUntested "shares_untested" Critical "The shares of a slot's custodians have not been tested.";
     SlotUntested "slot_untested" Warning "An unseal slot has not been tested.";
     FileNotRenewed "file_not_renewed" Warning "A changed file cannot be loaded.";
     TlsCertificateExpiring "tls_certificate_expiring" Warning "A certificate in the server's configuration expires soon.";

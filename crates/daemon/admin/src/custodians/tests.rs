@@ -97,3 +97,44 @@ async fn each_share_needs_a_printable_recipient_of_its_own() {
         assert_eq!(checked, Err(Code::Malformed.into()), "{wrong:?}");
     }
 }
+
+#[tokio::test]
+async fn shares_that_have_unsealed_the_server_need_only_one_custodian_for_the_test() {
+    let (bench, mut new) = (bench().await, slot("new", false));
+    assert!(describe_missing_test(&new).1.contains("2 custodians"));
+    new.is_opened = true;
+    let refused = check_removal(&bench.core, &[slot("former", true), new], "former");
+    let message = format!("{refused:?}");
+    assert!(message.contains("have opened it, but"), "{message}");
+    assert!(message.contains("have a custodian"), "{message}");
+}
+
+#[tokio::test]
+async fn a_slot_that_gives_way_to_custodians_stays_on_record() {
+    let (bench, slots) = (bench().await, [slot("former", true), slot("new", true)]);
+    let (core, key) = (&bench.core, CustodiansRecord::name());
+    let removed = || {
+        let (_, record) = core
+            .records
+            .read_replaceable::<CustodiansRecord>(&key)
+            .unwrap();
+        Vec::from_iter(record.unwrap().removed.into_iter().map(|it| it.slot))
+    };
+    record_removal(core, &slots, "new").await.unwrap();
+    record_removal(core, &slots[..1], "former").await.unwrap();
+    assert!(removed().is_empty());
+    for _ in 0..2 {
+        record_removal(core, &slots, "former").await.unwrap();
+    }
+    assign(core, &[], "former", &[]).await.unwrap();
+    assert_eq!(removed(), ["former"]);
+
+    assign(core, &[], "new", &custodians(&["alice", "bob"]))
+        .await
+        .unwrap();
+    let names = Vec::from_iter((0..REMOVED_SLOTS_MAX).map(|number| number.to_string()));
+    for name in &names {
+        record_removal(core, &slots, name).await.unwrap();
+    }
+    assert_eq!(removed(), names);
+}

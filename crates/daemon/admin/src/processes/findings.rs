@@ -51,17 +51,12 @@ fn of_key_process(server: &Server, status: &Status) -> Vec<Finding> {
     let slots = status.slots.0.iter();
     let untested = slots.filter(|slot| !slot.is_tested && !slot.info.kind.is_hardware());
     let untested = untested.map(|slot| {
-        let (name, threshold) = (&slot.info.name, slot.info.threshold);
+        let name = &slot.info.name;
         let core = server.core();
         let listed = core.map(|core| custodians::list(&core, &status.slots.0));
         if custodians::awaits_test(&listed.unwrap_or_default(), slot) {
-            return Condition::SharesUntested.found(
-                format!("the shares of slot {name} have never opened it together"),
-                format!(
-                    "have {threshold} custodians each pipe their decrypted share to `strongroom \
-                     slot test {name}`, or remove the slot"
-                ),
-            );
+            let (cause, remedy) = custodians::describe_missing_test(slot);
+            return Condition::SharesUntested.found(cause, format!("{remedy}, or remove the slot"));
         }
         Condition::SlotUntested.found(
             format!("nobody has shown that they hold the secret of slot {name}"),

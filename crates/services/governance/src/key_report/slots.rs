@@ -15,22 +15,31 @@ use super::findings::{CUSTODY_UNCONFIRMED, NO_SPLIT_KNOWLEDGE};
 use super::model::{CustodianEntry, SlotEntry};
 use super::page::Page;
 
+const NOT_LISTED: &str = "Unseal slots are not checked for this account. An operator can add it to \
+                          status_accounts in the [console] table.";
+
 /// Returns whether `[seal]` names a stored passphrase or shares, or `None` once the server is gone.
 pub struct AutoUnsealSource(pub Box<dyn Fn() -> Option<bool> + Send + Sync>);
 
 /// Adds all slots to `page`, if the caller may see them.
 pub(super) async fn add(call: &Call<'_>, page: &mut Page<'_>) -> Result<(), Failure> {
     let core = &call.core;
-    if !core.settings.status_accounts.contains(&call.caller.account)
-        || !page.may_list(call, "Unseal slots", "iam:GetCredentialReport", "*")?
-    {
+    if !core.settings.status_accounts.contains(&call.caller.account) {
+        // A development server has no slots to check.
+        if core.settings.development.is_none() {
+            page.summary.omissions.insert(NOT_LISTED.to_owned());
+        }
+        return Ok(());
+    }
+    if !page.may_list(call, "Unseal slots", "iam:GetCredentialReport", "*")? {
         return Ok(());
     }
     let name = CustodiansRecord::name();
-    let (_, custodians) = core.records.read_replaceable::<CustodiansRecord>(&name)?;
-    let custodians = custodians.unwrap_or_default().0;
+    let (_, record) = core.records.read_replaceable::<CustodiansRecord>(&name)?;
+    let record = record.unwrap_or_default();
     let slots = core.key_process.call(&GetStatus {}).await?.slots.0;
-    let mut entries = Vec::from_iter(slots.iter().map(|slot| describe(slot, &custodians)));
+    let mut entries = Vec::from_iter(slots.iter().map(|slot| describe(slot, &record.custodians)));
+    entries.extend(describe_removed(&record, &slots));
     let absent = || AutoUnsealSource(Box::new(|| None));
     let has_stored_secret = (core.extensions.get_or_insert_with(absent).0)();
     if has_stored_secret.ok_or(Cause::Invariant("a call has no server"))? {
@@ -70,7 +79,7 @@ fn describe(slot: &SlotStatus, all: &[CustodianRecord]) -> SlotEntry {
     };
     let mut findings = Vec::from_iter(weakness.map(|text| NO_SPLIT_KNOWLEDGE.with(text)));
     if !slot.is_tested && !custodians.is_empty() {
-        findings.push(CUSTODY_UNCONFIRMED.with("Its shares have never opened it together."));
+        findings.push(CUSTODY_UNCONFIRMED.with("Its custodians have not completed `slot test`."));
     }
     let silent = custodians.iter().filter(|it| it.acknowledged.is_none());
     let silent = silent.map(|it| it.recipient.clone()).collect();
@@ -82,6 +91,28 @@ fn describe(slot: &SlotStatus, all: &[CustodianRecord]) -> SlotEntry {
         custodians,
         findings,
     }
+}
+
+/// Describes the removed slots with which one person can still open earlier backups.
+fn describe_removed(record: &CustodiansRecord, slots: &[SlotStatus]) -> Vec<SlotEntry> {
+    // After a failed removal, the slot is still there, and has its own finding.
+    let remains = |name: &str| {
+        slots.iter().any(|slot| slot.info.name == name)
+            && !record.custodians.iter().any(|it| it.slot == name)
+    };
+    let gone = record.removed.iter().filter(|it| !remains(&it.slot));
+    Vec::from_iter(gone.map(|removed| SlotEntry {
+        name: format!("{} (removed)", removed.slot),
+        kind: "removed",
+        threshold: None,
+        custodians: Vec::new(),
+        findings: vec![NO_SPLIT_KNOWLEDGE.with(format!(
+            "Backups and journal files from before its removal at {} open without custodians. \
+             Destroy them and every copy of its secret. The server cannot verify that, so this \
+             finding stays.",
+            iso8601(removed.time.into())
+        ))],
+    }))
 }
 
 #[cfg(test)]

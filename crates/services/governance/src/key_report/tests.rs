@@ -20,6 +20,7 @@ async fn check(bench: &Bench, expected: usize) {
         input["Marker"] = page["NextMarker"].clone();
     }
     assert_eq!(report.matches("is in the future").count(), expected);
+    assert!(report.contains("Unseal slots are not checked for this account"));
 }
 
 #[tokio::test]

@@ -10,7 +10,26 @@ use super::{Millis, records};
 /// INVARIANT: an entry is written before its slot, and dropped before another slot takes that name.
 /// Readers must therefore ignore the entries of slots that the seal does not have.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub struct CustodiansRecord(#[n(0)] pub Vec<CustodianRecord>);
+pub struct CustodiansRecord {
+    /// The custodian of each share.
+    #[n(0)]
+    pub custodians: Vec<CustodianRecord>,
+    /// The latest slots without custodians that were removed beside one with custodians, oldest
+    /// first. An entry is written before the removal, which may then fail.
+    #[cbor(n(1), default)]
+    pub removed: Vec<RemovedSlotRecord>,
+}
+
+/// A removed slot that one person could open. Earlier backups and journal files still contain it.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RemovedSlotRecord {
+    /// The name of the slot.
+    #[n(0)]
+    pub slot: String,
+    /// When it was removed.
+    #[n(1)]
+    pub time: Millis,
+}
 
 /// The custodian of one share.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

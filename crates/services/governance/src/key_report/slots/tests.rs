@@ -1,4 +1,5 @@
 use strongroom_core::storage::records::Millis;
+use strongroom_core::storage::records::custodians::RemovedSlotRecord;
 use strongroom_key_protocol::slot::SlotInfo;
 
 use super::*;
@@ -41,5 +42,19 @@ fn only_tested_shares_with_acknowledged_custodians_have_no_finding() {
         let findings = describe(&slot, &custodians).findings;
         let found = Vec::from_iter(findings.iter().map(|finding| finding.kind.id));
         assert_eq!(found, Vec::from_iter(expected), "{name} {kind:?}");
+
+        // A removal is reported unless a slot without custodians still has that name.
+        let record = CustodiansRecord {
+            custodians: custodians.to_vec(),
+            removed: vec![RemovedSlotRecord {
+                slot: name.to_owned(),
+                time: Millis(1),
+            }],
+        };
+        assert_eq!(describe_removed(&record, &[]).len(), 1);
+        assert_eq!(
+            describe_removed(&record, &[slot]).is_empty(),
+            name == "other"
+        );
     }
 }
