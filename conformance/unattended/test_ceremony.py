@@ -182,8 +182,21 @@ def test_a_running_server_keeps_its_former_slot_until_two_custodians_have_tested
     assert "have never opened it" in machine.attempt("operator", remove, passphrase).stderr
     assert "now counts as tested" in machine.run("carol", test)
     assert "shares_untested" not in conditions(server)
-    machine.run("operator", remove, passphrase)
+    assert "file or credential that [seal] named" in machine.run("operator", remove, passphrase)
     assert "initial" not in findings(server)
+    assert findings(server)["initial (removed)"] == {"no-split-knowledge"}
+
+    # The same people take over a further slot, and at first pick their old files.
+    decrypt = test.split("|")[0]
+    shares = "".join(machine.run(name, decrypt) for name in ["alice", "bob"])
+    add, test = (command.strip().replace("officers", "officers-2") for command in (add, test))
+    machine.run("operator", f"{add} --secret-file -", shares)
+    assert "belongs to slot officers;" in machine.attempt("alice", test).stderr
+    for number, name in enumerate(["alice", "bob"], 1):
+        machine.copy(home / f"officers-2-share-{number}.age", name, "new.age")
+        machine.run(name, test.replace("share.age", "new.age"))
+    machine.run("operator", f"{remove.replace('initial', 'officers')} --secret-file -", shares)
+    assert findings(server).keys() - {"[seal]"} == {"officers-2", "initial (removed)"}
 
 
 def test_setup_refuses_before_it_changes_anything(server: NewServer) -> None:
@@ -215,7 +228,8 @@ def test_init_prints_the_files_and_replaces_none(server: NewServer) -> None:
     assert "already exists" in server.attempt(server.program, *init, "--config", str(server.config)).stderr
     assert server.files() == before
 
-    earlier.unlink()
+    # An interrupted command leaves empty files.
+    earlier.write_text("")
     printed = json.loads(server.operate(*init))
     assert printed["Shares"] == []
     serving = server.enter_context(subprocess.Popen([server.program, "serve", "--config", server.config]))

@@ -155,7 +155,7 @@ fn test(server: &Server, name: &str, file: Option<&Path>) -> Result<(), BoxError
     let key = exchange_key(&status)?;
     let custodians = server.ask(request::ListSlots {})?.custodians;
     if custodians.iter().any(|custodian| custodian.slot == name) {
-        return custodian::test(server, &key, slot, file);
+        return custodian::test(server, &key, slot, &custodians, file);
     }
     let open = |secrets: &[Secret<Vec<u8>>]| {
         let secrets: Result<_, _> = secrets.iter().map(|it| boxed(&key, it)).collect();
@@ -190,6 +190,7 @@ fn remove(removal: &Removal) -> Result<(), BoxError> {
     let (slot, data) = (&find(&slots, name)?.info, server.data()?);
     let source = server.unseal_sources()?.secret;
     refuse_if_needed(removal, &slots, slot)?;
+    let custodians = server.ask(request::ListSlots {})?.custodians;
     let mut prover = Prover::ask(server, &slots, removal.secret_file.as_deref())?;
     apply(
         server,
@@ -217,6 +218,14 @@ fn remove(removal: &Removal) -> Result<(), BoxError> {
          If someone else knows its secret, run `{}` and retire the old epochs.",
         server.command("domain rotate")
     )?;
+    if !custodians.is_empty() && custodians.iter().all(|custodian| custodian.slot != name) {
+        writeln!(
+            Standard,
+            "One person can still open those backups. Once the custodians have opened a new backup, \
+             destroy the earlier ones, their journal files, and every copy of this slot's secret, \
+             including any file or credential that [seal] named."
+        )?;
+    }
     if let Some(source) = source.filter(|_| removal.allow_sealed_start && !slot.kind.is_hardware())
     {
         let remedy = match source {

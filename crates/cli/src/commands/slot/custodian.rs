@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::path::Path;
 
-use strongroom_admin::custodians::{STATEMENT, ShareKey};
+use strongroom_admin::custodians::{ListedCustodian, STATEMENT, ShareKey};
 use strongroom_admin::proof::from_hex;
 use strongroom_admin::socket::request;
 use strongroom_base::Secret;
@@ -49,10 +49,20 @@ pub(super) fn test(
     server: &Server,
     key: &[u8; 32],
     slot: &SlotStatus,
+    custodians: &[ListedCustodian],
     file: Option<&Path>,
 ) -> Result<(), BoxError> {
     let (name, mut is_tested) = (&slot.info.name, slot.is_tested);
     for share in read_shares(file)? {
+        let verifier = ShareKey::of(&share).verifier();
+        let holder = custodians.iter().find(|it| it.verifier == verifier);
+        if let Some(other) = holder.filter(|it| it.slot != *name) {
+            return Err(format!(
+                "this share belongs to slot {}; keep it, and decrypt your file of slot {name} instead",
+                other.slot
+            )
+            .into());
+        }
         let progress = server.ask(request::SubmitShare {
             name: name.clone(),
             sealed: boxed(key, &share)?,
