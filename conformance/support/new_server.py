@@ -150,7 +150,12 @@ def shares_in(printed: str) -> str:
     return printed.split("different person:\n")[1].split("\n\n")[0]
 
 
-def converse(command: list[str], answers: dict[str, list[str]], cwd: pathlib.Path | None = None) -> str:
+def converse(
+    command: list[str],
+    answers: dict[str, list[str]],
+    cwd: pathlib.Path | None = None,
+    prompts: re.Pattern[str] = PROMPT,
+) -> str:
     """Runs `command` on a terminal. A prompt that contains a key of `answers` gets the next answer, others Enter."""
     keyboard, terminal = pty.openpty()
     with subprocess.Popen(command, stdin=terminal, stdout=terminal, stderr=terminal, cwd=cwd) as process:
@@ -160,7 +165,7 @@ def converse(command: list[str], answers: dict[str, list[str]], cwd: pathlib.Pat
         with open(keyboard, "r+b", buffering=0) as screen, contextlib.suppress(OSError):
             while chunk := screen.read(4096):
                 printed += chunk.decode()
-                if PROMPT.search(printed):
+                if prompts.search(printed):
                     prompt = printed.splitlines()[-1]
                     answer = next((left.pop(0) for text, left in answers.items() if text in prompt and left), "")
                     screen.write(f"{answer}\n".encode())
