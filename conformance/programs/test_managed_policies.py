@@ -23,7 +23,12 @@ FURTHER_ACTIONS = {
 # These credentials obtain certificates, which is more than reading.
 WITHHELD = ["ReadOnlyAccess lacks Allow acm:GetAcmeExternalAccountBindingCredentials on *"]
 # AWS has no list of HSM keys. Both policies can already read their labels and users in the event history.
-ADDED = [f"{name} adds Allow strongroom:ListHsmKeys on *" for name in ("ReadOnlyAccess", "SecurityAudit")]
+# Nor has it protections, which the key report shows.
+ADDED = [
+    f"{name} adds Allow strongroom:{action} on *"
+    for name in ("ReadOnlyAccess", "SecurityAudit")
+    for action in ("ListHsmKeys", "ListProtectedResources")
+]
 
 
 def served_actions() -> set[str]:

@@ -19,6 +19,7 @@ mod listing;
 mod model;
 mod overview;
 mod page;
+mod protection;
 mod readers;
 mod roles;
 mod slots;

@@ -9,7 +9,7 @@ use super::model::{
 };
 use crate::access::subjects::Access;
 
-const COLUMNS: [&str; 36] = [
+const COLUMNS: [&str; 37] = [
     "row",
     "resource",
     "name",
@@ -46,6 +46,7 @@ const COLUMNS: [&str; 36] = [
     "recorded_since",
     "complete_since",
     "complete_until",
+    "protected",
 ];
 const COMPLETENESS: &str = "This file is incomplete unless its last row is a summary.";
 

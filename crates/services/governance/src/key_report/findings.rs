@@ -32,6 +32,11 @@ pub(super) const NO_SPLIT_KNOWLEDGE: Kind =
     kind("no-split-knowledge", "medium", "One person can unseal");
 pub(super) const CUSTODY_UNCONFIRMED: Kind =
     kind("custody-unconfirmed", "medium", "Custody not confirmed");
+pub(super) const UNPROTECTED_CLUSTER: Kind = kind(
+    "unprotected-cluster",
+    "medium",
+    "One person can delete keys with a quorum",
+);
 pub(super) const ROTATION_OFF: Kind = kind("rotation-off", "medium", "Rotation off");
 pub(super) const ROTATION_OVERDUE: Kind = kind("rotation-overdue", "medium", "Rotation overdue");
 pub(super) const UNUSED_CREDENTIAL: Kind = kind("unused-credential", "medium", "Unused credential");
@@ -40,7 +45,7 @@ pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
 pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
 
 /// All kinds, the most severe first.
-pub(super) const KINDS: [Kind; 17] = [
+pub(super) const KINDS: [Kind; 18] = [
     OPEN_TO_EVERYONE,
     OPEN_ROLE,
     NEEDED_PENDING_DELETION,
@@ -52,6 +57,7 @@ pub(super) const KINDS: [Kind; 17] = [
     READ_ONLY_READS_VALUES,
     NO_SPLIT_KNOWLEDGE,
     CUSTODY_UNCONFIRMED,
+    UNPROTECTED_CLUSTER,
     ROTATION_OFF,
     ROTATION_OVERDUE,
     UNUSED_CREDENTIAL,
@@ -87,6 +93,7 @@ impl Finding {
             READ_ONLY_READS_VALUES,
             NO_SPLIT_KNOWLEDGE,
             CUSTODY_UNCONFIRMED,
+            UNPROTECTED_CLUSTER,
             UNDETERMINED,
         ];
         if shared.iter().any(|kind| kind.id == self.kind.id) {

@@ -11,15 +11,18 @@ use strongroom_service_cloudhsm::inventory::InventoryError;
 use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_service_cloudhsm::records::HsmClusterRecord;
 
-use super::findings::{UNDETERMINED, UNUSED_KEY, counted};
+use super::findings::{Finding, UNDETERMINED, UNPROTECTED_CLUSTER, UNUSED_KEY, counted};
 use super::listing::After;
 use super::model::{HsmClusterEntry, HsmGapEntry, HsmKeyEntry, Scope};
 use super::page::Page;
+use super::protection;
 use crate::list_hsm_keys::{self, ACTION};
 use crate::permissions::may_in_account;
 
 /// Markers carry the omissions, so beyond this number they name no further cluster.
 const NAMING_OMISSIONS_MAX: usize = 30;
+/// How many keys the search for a quorum asks for at once.
+const KEYS_AT_ONCE: usize = 1000;
 
 /// Fills `page` with clusters, and returns the position of the remaining ones.
 pub(super) async fn add_clusters(
@@ -34,7 +37,11 @@ pub(super) async fn add_clusters(
         }
         let coverage = list_hsm_keys::coverage(call.core, &cluster)?;
         let name = ResourceName::of_cluster(&cluster);
-        let entry = cluster_entry(page.scope, &name, cluster.created.into(), &coverage);
+        let mut entry = cluster_entry(page.scope, &name, cluster.created.into(), &coverage);
+        entry.protected = protection::is_on(call, page, &cluster.id)?;
+        if entry.protected == Some(false) && has_key_with_quorum(call, page, &cluster).await? {
+            entry.findings.push(unprotected(&name));
+        }
         page.add_hsm_cluster(&entry);
         if page.is_full() {
             return Ok(Some(After::Name { name: cluster.id }));
@@ -84,6 +91,41 @@ pub(super) async fn add_keys(
         }
     }
     Ok(None)
+}
+
+/// Returns whether a key of `cluster` is known to have a quorum, and notes if no HSM can tell.
+async fn has_key_with_quorum(
+    call: &Call<'_>,
+    page: &mut Page<'_>,
+    cluster: &HsmClusterRecord,
+) -> Result<bool, Failure> {
+    let mut after = None;
+    loop {
+        match list_hsm_keys::page(call.core, cluster, after, KEYS_AT_ONCE).await {
+            Ok(listed) if listed.keys.iter().any(has_quorum) => return Ok(true),
+            Ok(listed) => after = listed.next,
+            Err(InventoryError::Storage(failure)) => return Err(failure),
+            Err(InventoryError::NoServingHsm) => {
+                omit(page, list_hsm_keys::not_served(cluster));
+                return Ok(false);
+            }
+        }
+        if after.is_none() {
+            return Ok(false);
+        }
+    }
+}
+
+fn has_quorum(key: &HsmKey) -> bool {
+    key.management_quorum.0 > 0 || key.use_quorum.0 > 0
+}
+
+fn unprotected(cluster: &ResourceName) -> Finding {
+    UNPROTECTED_CLUSTER.with(format!(
+        "A key has a quorum, but one person can delete the cluster and its backups. Enrol \
+         approvers, and run `strongroom key protect --cluster {} --region {}`.",
+        cluster.id, cluster.region
+    ))
 }
 
 /// Returns the clusters whose keys the caller may list, sorted by ID, and notes the others.
@@ -141,6 +183,7 @@ fn cluster_entry(
     HsmClusterEntry {
         arn: name.arn(),
         id: name.id.clone(),
+        protected: None,
         recorded_since: coverage.recorded_since.map(date),
         complete_since: coverage.complete_since.map(date),
         complete_until: coverage.complete_until.map(date),

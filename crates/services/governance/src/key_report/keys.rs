@@ -19,6 +19,7 @@ use super::life_cycle;
 use super::listing::{self, After};
 use super::model::{DependentGroup, KeyEntry, Scope, date_or_never};
 use super::page::Page;
+use super::protection;
 use super::readers::Readers;
 use crate::explain::Resource;
 use crate::needed_keys::{deletion_time, is_pending};
@@ -61,6 +62,7 @@ pub(super) async fn add(
             if let Some(dependents) = entry.state.and(dependents.remove(&key.arn)) {
                 add_dependents(page, &key, dependents, &mut entry);
             }
+            entry.protected = protection::is_on(call, page, key.record.id.as_str())?;
             page.add_key(&entry);
         }
         rest = next;
@@ -232,6 +234,7 @@ fn properties(key: &Key, row: &InventoryKey, denied: &[&str]) -> KeyEntry {
             "kms:GetKeyLastUsage",
             date_or_never(row.last_used_date.map(|date| date.0)),
         ),
+        protected: None,
         access: None,
         dependents: None,
         findings: Vec::new(),

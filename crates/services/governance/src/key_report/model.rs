@@ -105,6 +105,8 @@ pub(super) struct KeyEntry {
     pub rotation: Option<String>,
     pub material_date: Option<String>,
     pub last_used: Option<String>,
+    /// Whether its destruction needs approval.
+    pub protected: Option<bool>,
     pub access: Option<Vec<Access>>,
     pub dependents: Option<Vec<DependentGroup>>,
     pub findings: Vec<Finding>,
@@ -150,11 +152,13 @@ pub(super) struct ResourceEntry {
     pub findings: Vec<Finding>,
 }
 
-/// The periods in which the uses of an HSM cluster's keys are recorded.
+/// An HSM cluster's protection, and the periods in which the uses of its keys are recorded.
 #[derive(Serialize)]
 pub(super) struct HsmClusterEntry {
     pub arn: String,
     pub id: String,
+    /// Whether its destruction needs approval.
+    pub protected: Option<bool>,
     pub recorded_since: Option<String>,
     pub complete_since: Option<String>,
     pub complete_until: Option<String>,
@@ -352,7 +356,7 @@ impl KeyEntry {
     }
 
     /// Returns the CSV column and the text of each property.
-    pub(super) fn properties(&self) -> [(&'static str, String); 12] {
+    pub(super) fn properties(&self) -> [(&'static str, String); 13] {
         let tags = self.tags.as_ref().map(|tags| {
             let pairs = tags.iter().map(|(key, value)| format!("{key}={value}"));
             pairs.collect::<Vec<_>>().join(", ")
@@ -360,6 +364,7 @@ impl KeyEntry {
         let aliases = self.aliases.as_ref().map(|aliases| aliases.join(", "));
         [
             ("state", self.state),
+            ("protected", self.protected.map(yes_or_no)),
             ("spec", self.spec),
             ("usage", self.usage),
             ("origin", self.origin),
@@ -402,13 +407,15 @@ impl DependentGroup {
 
 impl HsmClusterEntry {
     /// Returns the CSV column and the text of each property.
-    pub(super) fn properties(&self) -> [(&'static str, String); 3] {
+    pub(super) fn properties(&self) -> [(&'static str, String); 4] {
+        let protected = self.protected.map_or(UNKNOWN, yes_or_no);
         [
-            ("recorded_since", &self.recorded_since),
-            ("complete_since", &self.complete_since),
-            ("complete_until", &self.complete_until),
+            ("protected", Some(protected)),
+            ("recorded_since", self.recorded_since.as_deref()),
+            ("complete_since", self.complete_since.as_deref()),
+            ("complete_until", self.complete_until.as_deref()),
         ]
-        .map(|(column, time)| (column, time.as_deref().unwrap_or(NOT_RECORDED).to_owned()))
+        .map(|(column, value)| (column, value.unwrap_or(NOT_RECORDED).to_owned()))
     }
 }
 
@@ -442,7 +449,6 @@ impl HsmKeyEntry {
             0 => "none".to_owned(),
             size => size.to_string(),
         };
-        let extractable = if self.extractable { "yes" } else { "no" };
         [
             ("reference", self.reference.clone()),
             ("class", self.class.clone()),
@@ -451,7 +457,7 @@ impl HsmKeyEntry {
             ("shared_with", self.shared_with.join(", ")),
             ("use_quorum", quorum(self.use_quorum)),
             ("management_quorum", quorum(self.management_quorum)),
-            ("extractable", extractable.to_owned()),
+            ("extractable", yes_or_no(self.extractable).to_owned()),
             ("last_used", or(&self.last_used, NOT_RECORDED)),
             ("last_used_by", or(&self.last_used_by, "")),
             ("last_used_for", or(&self.last_used_for, "")),
@@ -557,6 +563,10 @@ pub(super) fn some_names(names: &[String], count: usize) -> String {
 
 pub(super) fn date_or_never(time: Option<UnixMillis>) -> String {
     time.map_or_else(|| "never".to_owned(), iso8601)
+}
+
+fn yes_or_no(is_true: bool) -> &'static str {
+    if is_true { "yes" } else { "no" }
 }
 
 #[cfg(test)]

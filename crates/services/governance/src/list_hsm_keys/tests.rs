@@ -125,3 +125,30 @@ async fn the_list_the_report_and_the_console_need_the_action_on_the_cluster() {
         );
     }
 }
+
+#[tokio::test]
+async fn the_report_shows_protections_only_to_a_caller_who_may_list_them() {
+    const OMISSION: &str = "are not checked without strongroom:ListProtectedResources";
+    for (section, other) in [("keys", "hsm_clusters"), ("hsm_clusters", "keys")] {
+        let bench = Bench::new().await;
+        let key = bench.call("CreateKey", &json!({})).await.unwrap();
+        let (cluster, _) = new_cluster(&bench).await;
+        let id = match section {
+            "keys" => key["KeyMetadata"]["KeyId"].as_str().unwrap(),
+            _ => cluster.as_str(),
+        };
+        bench.protect(id).await;
+        let whole = report(&bench, &bench.root()).await;
+        assert_eq!(whole[section][0]["protected"], true);
+        assert_eq!(whole[other][0]["protected"], false);
+        assert!(!whole["omissions"].to_string().contains(OMISSION));
+
+        let statements = json!([{"Effect": "Allow", "Action": ["kms:*", ACTION], "Resource": "*"}]);
+        let caller = bench.user_with("auditor", statements).await;
+        let partial = report(&bench, &caller).await;
+        for name in [section, other] {
+            assert_eq!(partial[name][0].get("protected"), Some(&Value::Null));
+        }
+        assert!(partial["omissions"].to_string().contains(OMISSION));
+    }
+}

@@ -3,7 +3,8 @@ use strongroom_aws::strongroom::{HsmUseGapList, QuorumSize, Switch, TextList};
 use super::*;
 use crate::key_report::csv::Csv;
 use crate::key_report::html::Html;
-use crate::key_report::model::Format;
+use crate::key_report::model::{Format, KeyEntry};
+use crate::key_report::overview;
 
 const TODAY: i64 = 200;
 
@@ -80,4 +81,51 @@ fn a_label_stays_text_in_html_and_csv() {
     assert!(html.contains("=1,&lt;script&gt;"), "{html}");
     assert!(!html.contains("<script>"), "{html}");
     assert!(csv.contains(r#","'=1,<script>","#), "{csv}");
+}
+
+#[test]
+fn a_quorum_for_use_or_for_management_calls_for_a_protected_cluster() {
+    for (of_use, of_management, expected) in [(0, 0, false), (0, 2, true), (2, 0, true)] {
+        let key = HsmKey {
+            use_quorum: QuorumSize(of_use),
+            management_quorum: QuorumSize(of_management),
+            ..key("a", "secret-key", None)
+        };
+        assert_eq!(has_quorum(&key), expected, "{of_use} {of_management}");
+    }
+}
+
+#[test]
+fn the_summary_has_the_whole_command_that_protects_a_cluster() {
+    let mut causes = Vec::new();
+    overview::add(&mut causes, "a", &unprotected(&cluster()));
+    let command = "`strongroom key protect --cluster cluster-abcdefghijk --region us-east-1`";
+    assert!(causes[0].text.contains(command), "{}", causes[0].text);
+}
+
+#[test]
+fn html_and_csv_show_the_protection_of_keys_and_clusters() {
+    let coverage = HsmUseCoverage {
+        recorded_since: None,
+        complete_since: None,
+        complete_until: None,
+        gaps: HsmUseGapList(Vec::new()),
+    };
+    for (protected, text) in [(Some(true), "yes"), (Some(false), "no"), (None, "unknown")] {
+        let key = KeyEntry {
+            protected,
+            ..KeyEntry::default()
+        };
+        let entry = HsmClusterEntry {
+            protected,
+            ..cluster_entry(&scope(), &cluster(), day(TODAY), &coverage)
+        };
+        for html in [Html.key(0, &key), Html.hsm_cluster(0, &entry)] {
+            let property = format!("<dt>protected</dt><dd>{text}</dd>");
+            assert!(html.contains(&property), "{html}");
+        }
+        for csv in [Csv.key(0, &key), Csv.hsm_cluster(0, &entry)] {
+            assert_eq!(csv.trim_end().rsplit(',').next(), Some(text), "{csv}");
+        }
+    }
 }
