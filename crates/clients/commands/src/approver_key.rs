@@ -58,6 +58,10 @@ impl ApproverKey {
         let public = PublicKey::from_spki(&private.public_spki()).ok()?;
         Some(Self { private, public })
     }
+
+    fn public_pem(&self) -> String {
+        pem::encode("PUBLIC KEY", self.public.spki())
+    }
 }
 
 impl KeyFile {
@@ -72,6 +76,15 @@ impl KeyFile {
     /// Returns the path of the public key that [`NewKeyFile::create`] writes.
     pub fn public_path(&self) -> Result<PathBuf, BoxError> {
         Ok(self.path()?.with_added_extension(PUBLIC_EXTENSION))
+    }
+
+    /// Returns [`Self::public_path`] if that file has the public half of `key`. A key that was
+    /// created elsewhere has no such file, and a former key can have left its own.
+    pub fn public_file_of(&self, key: &ApproverKey) -> Option<PathBuf> {
+        let path = self.public_path().ok()?;
+        let text = read_pem(File::open(&path).ok()?, &path, FILE_BYTES_MAX).ok()?;
+        let is_same = text.expose().lines().eq(key.public_pem().lines());
+        is_same.then_some(path)
     }
 
     /// Reads the key, and asks for its passphrase if it has one.
@@ -153,7 +166,7 @@ impl NewKeyFile {
                 .map_err(|error| files::not_created(folder_of(&path), &error))?;
         }
         write_new(&path, files::private_draft(&path), text.expose())?;
-        let public = pem::encode("PUBLIC KEY", key.public.spki());
+        let public = key.public_pem();
         write_new(&public_path, Draft::beside(&public_path, 0o644), &public)?;
         output::note(&format!(
             "Created your approver's key {}. Keep a copy in a safe place, and give it to nobody.",
@@ -189,4 +202,30 @@ fn write_new(path: &Path, draft: io::Result<Draft>, text: &str) -> Result<(), Bo
         draft.create()
     });
     Ok(written.map_err(|error| files::not_created(path, &error))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn the_public_file_is_named_only_if_it_has_this_key() {
+        let folder = tempfile::tempdir().unwrap();
+        let options = NewKeyFile {
+            file: KeyFile {
+                key: Some(folder.path().join("alice.key")),
+                passphrase_file: None,
+            },
+            no_passphrase: true,
+        };
+        let key = options.create().unwrap();
+        let path = folder.path().join("alice.key.pub");
+        assert_eq!(options.file.public_file_of(&key).as_ref(), Some(&path));
+        fs::write(&path, pem::encode("PUBLIC KEY", b"a former key")).unwrap();
+        assert_eq!(options.file.public_file_of(&key), None);
+        fs::remove_file(&path).unwrap();
+        assert_eq!(options.file.public_file_of(&key), None);
+    }
 }

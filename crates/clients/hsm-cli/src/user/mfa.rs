@@ -32,6 +32,9 @@ struct Registered<'r> {
     username: &'r str,
     role: &'static str,
     fingerprint: String,
+    /// The file that `account set-approvers` takes.
+    #[serde(rename = "public-key-file", skip_serializing_if = "Option::is_none")]
+    public_key_file: Option<String>,
 }
 
 #[derive(clap::Subcommand)]
@@ -104,10 +107,12 @@ impl RegisterKey {
         let signature = sign_digest(&key.private, &sha256(&[&token.data]));
         let signature = signature.map_err(|_| ErrorCode::PublicKeyInvalid)?;
         let user = set_own_key(connection, public, &signature, &self.approval)?;
+        let public_file = self.key.file.public_file_of(&key);
         Response::success(&Registered {
             username: &user.username,
             role: user.role.name(),
             fingerprint: key.public.fingerprint().to_string(),
+            public_key_file: public_file.map(|path| path.display().to_string()),
         })
     }
 }
