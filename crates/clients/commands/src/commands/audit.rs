@@ -3,3 +3,4 @@
 pub mod list;
 pub(crate) mod row;
 pub mod source;
+mod synonyms;

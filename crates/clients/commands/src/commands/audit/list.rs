@@ -16,6 +16,7 @@ use strongroom_base::{Env, UnixMillis, csv, input};
 
 use super::row::{self, Row};
 use super::source::{self, Coverage, Pages};
+use super::synonyms::Synonyms;
 use crate::api_client::{Api, ApiClient, region_of, unexpected};
 use crate::progress::Meter;
 use crate::table::printable;
@@ -28,7 +29,7 @@ const HISTORY: Duration = Duration::from_secs((90 * 24 - 1) * 60 * 60);
 
 const REMOVED_REPLICAS: &str =
     "replicas that no longer exist were not searched; for one of those, pass its --region";
-/// The calls that a complete search can lack.
+/// The calls that a complete search can lack. None of them concerns an HSM key.
 const UNRECORDED: &str = "not recorded: calls without a valid signature or token, and calls on S3 \
     objects unless a trail selects them; read those in the trail's files";
 
@@ -302,11 +303,9 @@ impl Arguments {
         out: &mut dyn Write,
     ) -> Result<(), BoxError> {
         let note = |text: &str| output::note(&format!("strongroom: {}", printable(text)));
-        if !coverage.synonyms.is_empty() {
-            note(&format!(
-                "also searched for {}",
-                coverage.synonyms.join(", ")
-            ));
+        let synonyms = Synonyms::new(self.key.as_deref(), &coverage.synonyms);
+        if !synonyms.shown.is_empty() {
+            note(&format!("also searched for {}", synonyms.shown.join(", ")));
         }
         let mut names = self.key.iter().chain(&coverage.synonyms);
         // A plain name can be a secret's too.
@@ -345,7 +344,7 @@ impl Arguments {
         if !coverage.has_events && !self.operation.is_empty() {
             note("no event matches; check the spelling of --operation");
         }
-        if !coverage.has_events || self.has_names() {
+        if !synonyms.are_hsm_keys && (!coverage.has_events || self.has_names()) {
             note(UNRECORDED);
         }
         if let Some(name) = &self.principal
