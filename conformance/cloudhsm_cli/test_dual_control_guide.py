@@ -100,7 +100,7 @@ def create_cluster(clinic: Clinic) -> list[str]:
 
 
 def register_people(clinic: Clinic) -> dict[str, str]:
-    """Follows steps 3 and 4, and returns the fingerprint of each person's key."""
+    """Follows steps 3 and 4, collects each person's public key, and returns its fingerprint."""
     clinic.run_as("admin", clinic.commands("user create"), {"": ["first password"] * 12})
     fingerprints = {}
     for user in ADMINS + APPROVERS:
@@ -109,6 +109,8 @@ def register_people(clinic: Clinic) -> dict[str, str]:
         printed = clinic.run_as(user, clinic.commands("register-key"), {"": [f"passphrase of {user}"] * 2})
         assert shows("register-key", printed) == (user == "alice"), printed
         [fingerprints[user]] = re.findall(r'"fingerprint": "(.*)"', printed)
+        [public] = re.findall(r'"public-key-file": "(.*)"', printed)
+        shutil.copy(public, clinic.server.home / f"{user}.pub")
     return fingerprints
 
 
@@ -118,6 +120,7 @@ def test_the_guide_leads_from_nothing_to_the_answers_for_an_auditor() -> None:
         shares = create_cluster(clinic)
         fingerprints = register_people(clinic)
 
+        assert "unprotected-cluster" not in clinic.run_as_root("strongroom report")
         check("generate-symmetric", clinic.run_as("alice", clinic.commands("generate-symmetric")))
         for user in ADMINS + APPROVERS:
             printed = clinic.run_as(user, clinic.commands("register-key"), {"": [f"passphrase of {user}"]})
@@ -130,12 +133,16 @@ def test_the_guide_leads_from_nothing_to_the_answers_for_an_auditor() -> None:
             check("strongroom approve", clinic.run(clinic.commands("strongroom approve"), answers, user))
         check("--approval", clinic.run_as("alice", clinic.commands("--approval")))
 
-        for user in APPROVERS:
-            shutil.copy(server.home / user / ".config/strongroom/approver.key.pub", server.home / f"{user}.pub")
+        printed = clinic.run_as_root("strongroom report")
+        assert '"protected":false' in printed and '"type":"unprotected-cluster"' in printed, printed
+        assert f"strongroom key protect --cluster {clinic.variables['CLUSTER']}" in printed, printed
         printed = clinic.run(clinic.commands("set-approvers"), {"Share": list(shares)})
         assert all(fingerprints[user] in printed for user in APPROVERS), printed
 
         until(lambda: clinic.run_as_root("audit list"), lambda printed: shows("audit list", printed))
+        printed = clinic.run_as_root("audit list")
+        assert f"also searched for {clinic.variables['CLUSTER']}/0x" in printed, printed
+        assert "calls on S3" not in printed, printed
         for text in ("strongroom report", "list-protected"):
             check(text, clinic.run_as_root(text))
         check("key delete", clinic.run_as("alice", "! " + clinic.commands("key delete")))
