@@ -172,8 +172,7 @@ fn proposal(attempt: &Attempt<'_>, findings: &Findings) -> Result<Proposal, Fail
 
 /// Returns the aliases and the description by which people know the key, if the resource is one.
 ///
-/// The aliases are not part of the binding. One person can move them at any time, so binding them
-/// would prove nothing, and Terraform deletes and recreates them between two runs.
+/// The binding covers them through the key's version, because a change of either rewrites its record.
 fn labels(attempt: &Attempt<'_>, impact: &Impact) -> Result<Vec<Field>, Failure> {
     let Some(id) = impact.protected_id.as_ref().and_then(|id| id.parse().ok()) else {
         return Ok(Vec::new());

@@ -132,7 +132,7 @@ async fn approvers_see_the_names_of_the_key_and_the_waiting_period() {
                  Waiting period: 30 days\n";
     assert!(text.contains(lines), "{text}");
     bench.call("DeleteAlias", &alias).await.unwrap();
-    assert_eq!(awaited(send(&bench, DELETE, &input).await), id);
+    assert_ne!(awaited(send(&bench, DELETE, &input).await), id);
 }
 
 #[tokio::test]
