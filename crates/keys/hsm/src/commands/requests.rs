@@ -49,8 +49,10 @@ impl Hsm {
         }
         let mut nonce = Nonce::default();
         self.random.fill(&mut nonce);
-        let expires = self.clock.now().plus(LIFETIME);
-        let fields = context.request_fields(&description, expires, nonce);
+        let now = self.clock.now();
+        let generation = context.state.records().used_requests().at(now).generation();
+        let expires = now.plus(LIFETIME);
+        let fields = context.request_fields(&description, generation, expires, nonce);
         match Request::compose(&fields, expires, nonce) {
             Ok(request) if request.text().len() <= REQUEST_LENGTH_MAX => Ok(api::RequestText {
                 text: request.text().to_owned(),
@@ -81,8 +83,8 @@ impl Hsm {
             signatures: signatures.collect(),
         };
         // This comes first, because the first use may have deleted what the command names.
-        let unused = context.state.records().used_requests().check(&file.request);
-        let judged = match unused {
+        let used = context.state.records().used_requests().at(self.clock.now());
+        let judged = match used.check(&file.request) {
             Ok(()) => context.judge(&file, &context.describe(command.command, command.body)?),
             Err(objection) => Err(refusal(objection, "")),
         };
@@ -122,6 +124,7 @@ impl RequestContext<'_> {
     fn request_fields(
         &self,
         description: &Description,
+        generation: u32,
         expires: UnixMillis,
         nonce: Nonce,
     ) -> Vec<Field> {
@@ -147,6 +150,7 @@ impl RequestContext<'_> {
         // A plain hash would let the approvers test guesses of a password.
         let binding = self.state.keys.requests.sign(&[
             &nonce,
+            &generation.to_be_bytes(),
             &expires.seconds().to_be_bytes(),
             &self.state.created.to_be_bytes(),
             &self.user_id().unwrap_or(0).to_be_bytes(),
@@ -164,7 +168,9 @@ impl RequestContext<'_> {
             RequestError::Postdated => refusal(Objection::Postdated, ""),
             _ => refusal(Objection::Expired, ""),
         })?;
-        let fields = self.request_fields(description, request.expires(), request.nonce());
+        let generation = self.state.records().used_requests().at(now).generation();
+        let fields =
+            self.request_fields(description, generation, request.expires(), request.nonce());
         if !request.describes(&fields) {
             return Err(refusal(
                 Objection::OtherChange,
@@ -188,7 +194,12 @@ impl RequestContext<'_> {
         for (need, key) in &needs {
             approvers.extend(self.approvers(&records, &signers, need.approvals, key.as_deref())?);
         }
-        let used = records.used_requests().with(request, now);
+        let used = records.used_requests().at(now);
+        // Another command may have begun a generation, which has forgotten this request's use.
+        if used.generation() != generation {
+            return Err(refusal(Objection::Expired, ""));
+        }
+        let used = used.with(request, now);
         let used = used.map_err(|objection| refusal(objection, ""))?;
         Ok(Accepted {
             approvers,

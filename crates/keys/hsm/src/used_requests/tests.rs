@@ -46,6 +46,7 @@ fn the_record_has_a_fixed_encoding_and_is_an_invisible_object_to_older_programs(
     let expected = concat!(
         "01",
         "0000000000000000",
+        "00000000",
         "00000000000000000000000000000001",
         "00000000000003e8"
     );

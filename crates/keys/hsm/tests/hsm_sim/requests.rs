@@ -403,6 +403,33 @@ fn a_request_survives_a_restart_for_a_day_and_is_void_in_a_clone() {
 }
 
 #[test]
+fn only_new_requests_work_after_a_clock_that_was_ahead_is_corrected() {
+    let (mut ahead, _, key) = start("records");
+    let command = sign_data(key, b"one");
+    let use_new_request = |cluster: &mut Cluster| {
+        let alice = cluster.log_in("alice");
+        let request = cluster.new_request(&alice, &command).unwrap();
+        cluster.submit(&alice, &command, &request, USERS).unwrap();
+        cluster.request(&alice, &command).unwrap();
+        let again = cluster.submit(&alice, &command, &request, USERS);
+        assert_eq!(again, Err(Objection::Used));
+        request
+    };
+    let earlier = use_new_request(&mut ahead);
+    for days in [365, 2] {
+        ahead.clock.advance(days * DAY_SECONDS);
+        use_new_request(&mut ahead);
+    }
+    let mut corrected = Cluster::start(2, ahead.disk.clone());
+    for _ in 0..2 {
+        let alice = corrected.log_in("alice");
+        let replayed = corrected.submit(&alice, &command, &earlier, USERS);
+        assert_eq!(replayed, Err(Objection::OtherChange));
+        use_new_request(&mut corrected);
+    }
+}
+
+#[test]
 fn racing_hsms_use_each_request_exactly_once() {
     let (original, _, key) = start("records");
     for_each_seed(|seed| {
