@@ -37,8 +37,7 @@ impl Approval {
         connection: &Connection,
         command: &C,
     ) -> Result<C::Reply, CommandError> {
-        self.prepare(connection, command, None)?;
-        connection.call(command)
+        self.run(connection, command, None)
     }
 
     /// Like [`Self::call`], for a command that only the owner of `key` may run.
@@ -48,8 +47,7 @@ impl Approval {
         key: u64,
         command: &C,
     ) -> Result<C::Reply, CommandError> {
-        self.prepare(connection, command, Some(key))?;
-        connection.call_as_owner(key, command)
+        self.run(connection, command, Some(key))
     }
 
     /// Returns these options with further files of approvals.
@@ -68,15 +66,15 @@ impl Approval {
         self.request.is_some()
     }
 
-    fn prepare<'a, C: Command<'a>>(
+    fn run<'a, C: Command<'a>>(
         &self,
         connection: &Connection,
         command: &C,
         owned_key: Option<u64>,
-    ) -> Result<(), CommandError> {
+    ) -> Result<C::Reply, CommandError> {
         let explain = |error| connection.explain_for_owner::<C>(owned_key, error);
         if let Some(path) = &self.request {
-            return requests::write(connection, (command, explain), path);
+            requests::write(connection, (command, explain), path)?;
         }
         let mut copies = Vec::new();
         for path in &self.approval {
@@ -86,7 +84,13 @@ impl Approval {
                 None => submit_token(connection, path, &content)?,
             }
         }
-        requests::submit(connection, (command, explain), copies)
+        requests::submit(connection, (command, explain), &copies)?;
+        let reply = connection.send(command);
+        if matches!(reply, Err(ClientError::Refused(ErrorCode::QuorumRequired))) {
+            // The request may have been used or have expired meanwhile, which a new verdict says.
+            requests::submit(connection, (command, explain), &copies)?;
+        }
+        reply.map_err(explain)
     }
 }
 

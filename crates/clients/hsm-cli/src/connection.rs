@@ -67,7 +67,7 @@ impl Connection {
     }
 
     /// Sends a command, and notes a change that the server's backup journal lacks.
-    fn send<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, ClientError> {
+    pub(super) fn send<'a, C: Command<'a>>(&self, command: &C) -> Result<C::Reply, ClientError> {
         let reply = self.hsm.call(command);
         if self.hsm.take_uncopied() {
             uncopied::note();

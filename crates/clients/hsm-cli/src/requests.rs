@@ -74,7 +74,7 @@ pub(super) fn parse(path: &Path, content: &[u8]) -> Result<Option<RequestFile>, 
 pub(super) fn submit<'a, C: Command<'a>>(
     connection: &Connection,
     (command, explain): (&C, impl Fn(ClientError) -> CommandError),
-    copies: Vec<RequestFile>,
+    copies: &[RequestFile],
 ) -> Result<(), CommandError> {
     let Some(request) = copies.first().map(|copy| copy.request.clone()) else {
         return Ok(());
