@@ -114,6 +114,14 @@ def register_people(clinic: Clinic) -> dict[str, str]:
     return fingerprints
 
 
+def check_votes(clinic: Clinic) -> None:
+    """Checks that the list of users is the page's, and that only the admins and approvers have a vote."""
+    printed = clinic.run_as("alice", clinic.commands("user list"))
+    check("user list", printed)
+    voters = re.findall(r'"username": "(\w+)".*"quorum": \[(?!\])', printed)
+    assert voters == list(ADMINS + APPROVERS), printed
+
+
 def test_the_guide_leads_from_nothing_to_the_answers_for_an_auditor() -> None:
     with NewServer() as server:
         clinic = Clinic(server)
@@ -125,6 +133,7 @@ def test_the_guide_leads_from_nothing_to_the_answers_for_an_auditor() -> None:
         for user in ADMINS + APPROVERS:
             printed = clinic.run_as(user, clinic.commands("register-key"), {"": [f"passphrase of {user}"]})
             assert fingerprints[user] in printed
+        check_votes(clinic)
         check("pkcs11-tool", clinic.run(clinic.commands("pkcs11-tool"), {"PIN": ["app:app password"]}, "app"))
 
         clinic.run_as("alice", clinic.commands("--request"))
@@ -145,6 +154,7 @@ def test_the_guide_leads_from_nothing_to_the_answers_for_an_auditor() -> None:
         assert "calls on S3" not in printed, printed
         for text in ("strongroom report", "list-protected"):
             check(text, clinic.run_as_root(text))
+        check_votes(clinic)
         check("key delete", clinic.run_as("alice", "! " + clinic.commands("key delete")))
         assert not clinic.unused
 
