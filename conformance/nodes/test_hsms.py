@@ -14,7 +14,7 @@ from cryptoki import CryptokiError, Rv, Session, Template, fails
 from hsm_uses import events, gaps, totals
 from nodes import Nodes, partition
 from pkcs11 import Attribute
-from zones import ADMIN, USER, Signer, SigningKey, Zones
+from zones import ADMIN, USER, Machine, Signer, SigningKey, Zones
 
 ALL_ACTIVE = {"a": "ACTIVE", "b": "ACTIVE", "c": "ACTIVE"}
 INCORRECT, LOCKED = (f"C_Login returned {rv:#x}" for rv in (Rv.PIN_INCORRECT, Rv.PIN_LOCKED))
@@ -125,6 +125,22 @@ def test_five_of_thirty_wrong_passwords_are_compared(nodes: Nodes, zones: Zones)
             session.call("Login", USER, f"guessed:{PASSWORD}".encode())
 
 
+def add_approver(machine: Machine, name: str, role: str) -> None:
+    """Creates a user, and registers a signing key in the machine's folder."""
+    machine.manage(f"user create --username {name} --role {role} --password password")
+    login = ["env", f"CLOUDHSM_ROLE={role}", f"CLOUDHSM_PIN={name}:password"]
+    machine.run(*login, str(machine.cli), "user", "register-key", "--key", f"{name}.key", "--no-passphrase")
+
+
+@pytest.fixture(scope="module")
+def two_admins(created: Zones) -> None:
+    """Registers the signing keys without which the cluster creates no key with a quorum."""
+    wait_for_all(created)
+    for name in ("admin2", "admin3"):
+        add_approver(created.remote(created.nodes.leader()), name, "admin")
+
+
+@pytest.mark.usefixtures("two_admins")
 def test_an_approved_token_works_once(nodes: Nodes, zones: Zones) -> None:
     first, second, third = (zones.remote(node) for node in nodes)
     for name in ("owner", "approver"):
@@ -149,13 +165,12 @@ def test_an_approved_token_works_once(nodes: Nodes, zones: Zones) -> None:
         there.refused(sign)
 
 
+@pytest.mark.usefixtures("two_admins")
 def test_a_request_works_once_on_any_node_and_its_approvers_are_logged(nodes: Nodes, zones: Zones) -> None:
     follower, leader = zones.remote(nodes.followers()[0]), zones.remote(nodes.leader())
     people, requester = ("asker", "signer"), "crypto-user asker:password"
-    for name, role in (dict.fromkeys(people, "crypto-user") | {"admin2": "admin", "admin3": "admin"}).items():
-        leader.manage(f"user create --username {name} --role {role} --password password")
-        login = ["env", f"CLOUDHSM_ROLE={role}", f"CLOUDHSM_PIN={name}:password"]
-        leader.run(*login, str(leader.cli), "user", "register-key", "--key", f"{name}.key", "--no-passphrase")
+    for name in people:
+        add_approver(leader, name, "crypto-user")
     make = "key generate-symmetric aes --label requested --key-length-bytes 32 --share-crypto-users signer"
     leader.answer(f"{make} --manage-key-quorum-value 2", requester)
     request = leader.folder / "change.request"

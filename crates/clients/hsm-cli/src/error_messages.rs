@@ -112,7 +112,7 @@ fn text(code: ErrorCode) -> &'static str {
             "This user requires MFA: use login … mfa-token-sign --token FILE in the shell"
         }
         ErrorCode::TooFewAdmins => {
-            "This key needs a cluster in which two admins have different signing keys: add admins with user create --role admin, and have each run user register-key"
+            "A key with a quorum needs a cluster in which two admins have different signing keys: add admins with user create --role admin, and have each run user register-key"
         }
         ErrorCode::ApproversDiffer => {
             "The key's users and all admins must have the same signing keys in both clusters, and the quorum value of user must be the same: replicate or register them in the destination, or create it from a newer backup, and then get a new approval"

@@ -1,7 +1,5 @@
 //! Key sharing and key quorum values: `key share`, `key unshare` and the options of new keys.
 
-use std::io::{IsTerminal as _, stderr};
-
 use strongroom_key_protocol::application::{self as api, QUORUM_MAX};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet};
 
@@ -10,7 +8,6 @@ use crate::arguments::{Filter, UserArguments};
 use crate::connection::Connection;
 use crate::credentials::Role;
 use crate::filter;
-use crate::output;
 use crate::response::{CommandError, CommandResult, Response};
 use crate::session::Session;
 
@@ -115,18 +112,7 @@ pub(super) fn check(connection: &Connection, template: &AttributeSet) -> Result<
             "You own the key: leave yourself out of --share-crypto-users",
         ));
     }
-    let users = connection.list_users()?;
-    check_users(&users, &names)?;
-    let is_approver = |user: &&api::User| user.role == api::Role::Admin && user.can_approve;
-    // Scripts may parse both output streams as JSON.
-    if quorum.is_some() && users.iter().filter(is_approver).count() < 2 && stderr().is_terminal() {
-        output::note(
-            "warning: fewer than two admins have registered a key, so one admin can create \
-             another, and with both defeat this key's quorum. Have two people register as admins \
-             with user register-key.",
-        );
-    }
-    Ok(())
+    check_users(&connection.list_users()?, &names)
 }
 
 fn check_users(users: &[api::User], names: &[&str]) -> Result<(), CommandError> {

@@ -171,8 +171,8 @@ impl Hsm {
 /// # Errors
 /// [`ErrorCode::AttributeValueInvalid`] for an unknown name or an invalid quorum,
 /// and [`ErrorCode::TemplateInconsistent`] for a shared session object. For a key with a quorum for
-/// management alone, [`ErrorCode::TooFewApprovers`] if too few of its users have a signing key, and
-/// [`ErrorCode::TooFewAdmins`] if too few admins have.
+/// management alone, [`ErrorCode::TooFewApprovers`] if too few of its users have a signing key.
+/// For a key with any quorum, [`ErrorCode::TooFewAdmins`] if too few admins have one.
 pub(super) fn resolve_sharers(
     set: &mut AttributeSet,
     owner: u32,
@@ -191,7 +191,7 @@ pub(super) fn resolve_sharers(
         set_sharers(set, &records.existing_sharers(sharers.into_iter()));
     }
     check_quorum(set).map_err(|_| ErrorCode::AttributeValueInvalid)?;
-    // The users of such a key cannot register later without the approval of admins.
+    // Applications have no signing key, so the number of users says too little.
     if let (Some(needed @ 1..), None | Some(0)) =
         (set.number(cka::MANAGE_QUORUM), set.number(cka::USE_QUORUM))
     {
@@ -199,9 +199,10 @@ pub(super) fn resolve_sharers(
         if u64::try_from(records.count_votes(users)).is_ok_and(|votes| votes < needed) {
             return Err(ErrorCode::TooFewApprovers);
         }
-        if !records.can_admins_approve() {
-            return Err(ErrorCode::TooFewAdmins);
-        }
+    }
+    // A sole admin could create a second one, approve as both, and override the key's quorum.
+    if matches!(set.number(cka::MANAGE_QUORUM), Some(1..)) && !records.can_admins_approve() {
+        return Err(ErrorCode::TooFewAdmins);
     }
     Ok(())
 }
@@ -218,18 +219,17 @@ pub(super) fn check_names(
     records: &Records,
 ) -> Result<(), ErrorCode> {
     let finds = |user: u32, key: &Object| key.is_used_by(user) || !key.flag(cka::PRIVATE);
-    let is_only_for_owner = key.flag(cka::PRIVATE) && key.sharers().next().is_none();
-    if !has_key_material(key.class()) || before.is_none() && is_only_for_owner {
+    if !has_key_material(key.class()) {
         return Ok(());
     }
     for number in [cka::LABEL, cka::ID] {
         let Some(value @ [_, ..]) = key.attributes().get(number) else {
             continue;
         };
-        // The creator of a key chose its name, and an existing duplicate must not block a change.
+        // An existing duplicate must not block a change.
         let is_new_to = |user: u32| match before {
             Some(before) => !finds(user, before) || before.attributes().get(number) != Some(value),
-            None => user != key.owner,
+            None => true,
         };
         let shadows = |second: &Object, first: &Object| {
             let mut users = first.sharers().chain([first.owner]);

@@ -1,7 +1,6 @@
 //! Counts votes, and decides how many admins must approve a change.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application::{Role, Service};
@@ -126,20 +125,16 @@ impl Records {
     /// Returns the approvals that `user` needs to change its own signing key. A password alone must
     /// not yield a vote in the quorum of a key: an admin chose it, or an application stores it.
     pub(crate) fn needed_for_own_key(&self, user: &User) -> u8 {
-        let can_admins_approve = self.needed_for_settings() > 0;
-        // The users of other keys may register after the key's creation, so they must not depend on
-        // admins who cannot approve.
-        let is_guarded = |key: &Arc<Object>| {
-            key.is_quorum_key()
-                && key.is_used_by(user.id)
-                && (can_admins_approve || key.has_management_quorum_only())
-        };
+        // A cluster whose admins cannot approve yet must be able to register its first signing keys.
+        if self.needed_for_settings() == 0 {
+            return 0;
+        }
+        let mut keys = self.objects.values();
+        let is_guarded = keys.any(|key| key.is_quorum_key() && key.is_used_by(user.id));
         match user.role {
-            Role::Admin if can_admins_approve => self.needed_for_admin(),
-            Role::CryptoUser if self.objects.values().any(is_guarded) => {
-                self.policies.needed_to_override()
-            }
-            Role::Admin | Role::CryptoUser => 0,
+            Role::Admin => self.needed_for_admin(),
+            Role::CryptoUser if is_guarded => self.policies.needed_to_override(),
+            Role::CryptoUser => 0,
         }
     }
 

@@ -616,18 +616,20 @@ fn wrong_passwords_zeroize_nothing_while_a_key_has_a_quorum() {
 }
 
 #[test]
-fn a_sole_admin_can_add_a_second_but_not_replace_an_approver() {
+fn a_key_with_a_quorum_is_created_only_once_two_admins_have_signing_keys() {
     let mut cluster = Cluster::with_users(1);
     let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
     cluster.request(&admin, &delete_user("admin2")).unwrap();
-    let managed = cluster.request(&alice, &generate_key(managed_key(b"bob")));
-    assert_eq!(managed, Err(ErrorCode::TooFewAdmins));
+    for template in [managed_key(b"bob"), quorum_key(b"bob")] {
+        let refused = cluster.request(&alice, &generate_key(template));
+        assert_eq!(refused, Err(ErrorCode::TooFewAdmins));
+    }
+    cluster.request(&admin, &create_user("admin2")).unwrap();
+    let refused = cluster.request(&alice, &generate_key(quorum_key(b"bob")));
+    assert_eq!(refused, Err(ErrorCode::TooFewAdmins));
+    let register = cluster.register_key(&admin, "admin2");
+    cluster.request(&admin, &register).unwrap();
     cluster.generate_key(&alice, quorum_key(b"bob"));
-    assert_eq!(cluster.request(&admin, &reset_password("bob")), REQUIRED);
-    assert_eq!(
-        cluster.request(&admin, &create_user("admin2")),
-        Ok(Vec::new())
-    );
 }
 
 #[test]
@@ -660,6 +662,14 @@ fn nobody_gives_an_application_a_second_key_with_the_same_label_or_id() {
         ] {
             assert_eq!(cluster.request(&carol, &request), IN_USE);
         }
+        // The key's users are refused too, but may keep a session key and choose another name.
+        let app = cluster.log_in("app");
+        for user in [&alice, &app] {
+            let second = generate_key(named(token_key()));
+            assert_eq!(cluster.request(user, &second), IN_USE);
+            cluster.generate_key(user, named(Template::new()));
+        }
+        cluster.generate_key(&alice, managed_key(b"bob,app").bytes(number, b"successor"));
         cluster.approve(&alice, Service::KeyManagement, guarded, &["alice", "bob"]);
         let share = frame(&api::ShareKey {
             key: guarded,
@@ -671,4 +681,18 @@ fn nobody_gives_an_application_a_second_key_with_the_same_label_or_id() {
             .unwrap();
         assert_eq!(cluster.request(&alice, &share), Ok(Vec::new()));
     }
+}
+
+#[test]
+fn a_replica_does_not_take_the_name_of_a_key_with_a_quorum() {
+    let mut cluster = Cluster::with_app(1);
+    let mut clone = Cluster::start(2, cluster.disk.clone());
+    let app = clone.log_in("app");
+    let key = clone.generate_key(&app, token_key().bytes(cka::ID, b"records"));
+    let replica = clone.call(&app, &api::ExportKeyReplica { key }).unwrap();
+    let [alice, app] = ["alice", "app"].map(|name| cluster.log_in(name));
+    cluster.generate_key(&alice, managed_key(b"bob,app").bytes(cka::ID, b"records"));
+    let sealed = &replica.sealed;
+    let imported = cluster.call(&app, &api::ImportKeyReplica { sealed });
+    assert_eq!(imported.err(), Some(ErrorCode::KeyNameInUse));
 }

@@ -85,6 +85,14 @@ fn create(hsm: &Hsm, role: Role, name: &[u8]) -> Result<(), ClientError> {
     })
 }
 
+/// Adds the admin `second`, and registers keys for both admins, as a key with a quorum requires.
+pub(crate) fn register_two_admins(harness: &Harness) {
+    create(&admin(harness, "admin"), Role::Admin, b"second").unwrap();
+    for name in ["admin", "second"] {
+        Signer::register(&admin(harness, name), Role::Admin, name, false);
+    }
+}
+
 #[test]
 fn two_of_three_admins_approve_each_change_of_users() {
     let harness = Harness::with_users();
@@ -225,6 +233,7 @@ fn only_eligible_users_can_approve() {
 #[test]
 fn a_quorum_key_signs_only_with_both_approvals() {
     let harness = Harness::with_users();
+    register_two_admins(&harness);
     let (alice, bob) = (harness.application("alice"), harness.application("bob"));
     let signers = [
         Signer::register(&alice, Role::CryptoUser, "alice", false),

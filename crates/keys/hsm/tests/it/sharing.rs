@@ -10,6 +10,7 @@ use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
 use crate::harness::{Harness, PASSWORD, Template, fails_with, generate_aes, start};
+use crate::quorum::register_two_admins;
 
 fn count_visible(hsm: &Hsm) -> usize {
     let template = Attributes::empty();
@@ -113,6 +114,8 @@ fn an_unreachable_quorum_is_rejected() {
     assert_eq!(generate(b"bob", 2, 0), without_signing_keys);
     assert_eq!(generate(b"bob", 3, 2), invalid, "only two users");
     assert_eq!(generate(b"bob,carol", 2, 2), invalid, "there is no carol");
+    assert_eq!(generate(b"bob", 2, 2), fails_with(ErrorCode::TooFewAdmins));
+    register_two_admins(&harness);
     let key = generate(b"bob", 2, 2).unwrap();
     // Unsharing would make the quorum unreachable, but the missing approval is reported first.
     let unshare = alice.call(&UnshareKey { key, name: b"bob" });
