@@ -99,10 +99,20 @@ impl GapCause {
             Self::Restore => "restore",
             Self::OlderProgram => "older-program",
         };
+        // A start after the end comes from a clock that was ahead. The true one is at most as old as
+        // the progress of a healthy HSM.
+        let from = match from > until {
+            true => UnixMillis(
+                until
+                    .0
+                    .saturating_sub(UnixMillis(0).plus(PROGRESS_AGE_MAX).0),
+            ),
+            false => from,
+        };
         HsmGapRecord {
             hsm: hsm.to_owned(),
             from: from.into(),
-            until: until.max(from).into(),
+            until: until.into(),
             cause: cause.to_owned(),
         }
     }
@@ -252,7 +262,7 @@ pub fn of(core: &Core, cluster: &HsmClusterRecord) -> Result<Coverage, Failure> 
     let until = open.iter().map(|run| UnixMillis(run.complete_until)).min();
     Ok(Coverage {
         since: Some(record.since.into()),
-        until: Some(until.unwrap_or(now)),
+        until: Some(until.map_or(now, |until| until.min(now))),
         gaps,
     })
 }

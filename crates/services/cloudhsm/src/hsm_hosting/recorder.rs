@@ -85,6 +85,8 @@ struct Recorder {
     complete_until: UnixMillis,
     /// The period of the uses for which the HSM had no room, until its gap is stored.
     overflow: Option<(UnixMillis, UnixMillis)>,
+    /// The progress that the store has.
+    stored_until: UnixMillis,
     /// Whether the stored progress says that the HSM has a backlog.
     is_stored_as_behind: bool,
     is_drained: bool,
@@ -144,6 +146,7 @@ impl Recording {
             unwritten: VecDeque::new(),
             taken_until: now,
             complete_until: now,
+            stored_until: now,
             overflow: None,
             is_stored_as_behind: false,
             is_drained: false,
@@ -251,8 +254,8 @@ impl Recorder {
                 (minute, first_left) = (Instant::now(), FIRST_PER_MINUTE_MAX);
             }
             has_backlog |= !self.unwritten.is_empty();
-            if has_backlog && !self.is_stored_as_behind {
-                results.push(self.store_progress(&mut advanced, true).await);
+            if (has_backlog && !self.is_stored_as_behind) || self.is_stored_ahead() {
+                results.push(self.store_progress(&mut advanced, has_backlog).await);
             }
             match results.into_iter().find_map(Result::err) {
                 Some(RecordError::HsmEnded) => return Some(GapCause::HsmKilled),
@@ -279,7 +282,7 @@ impl Recorder {
             self.run
                 .open(&core, self.complete_until, self.has_history)
                 .await?;
-            self.opened_as_stored = is_stored;
+            (self.opened_as_stored, self.stored_until) = (is_stored, self.complete_until);
         }
         Ok(())
     }
@@ -352,8 +355,15 @@ impl Recorder {
         Ok(())
     }
 
+    /// Returns whether the clock has been set back to before the stored progress, which then
+    /// vouches for uses that have not happened yet.
+    fn is_stored_ahead(&self) -> bool {
+        self.core()
+            .is_ok_and(|core| core.env.clock.now() < self.stored_until)
+    }
+
     /// Stores the gap of an overflow, and the progress if it is due since the time `advanced`, or
-    /// if a backlog begins, lasts or ends.
+    /// if a backlog begins, lasts or ends, or if the clock has been set back.
     async fn store_progress(
         &mut self,
         advanced: &mut Instant,
@@ -361,10 +371,11 @@ impl Recorder {
     ) -> Result<(), RecordError> {
         let core = self.core()?;
         self.store_overflow(&core).await?;
-        if advanced.elapsed() >= PROGRESS_INTERVAL || is_behind || self.is_stored_as_behind {
-            self.run
-                .advance(&core, self.complete_until, is_behind)
-                .await?;
+        let is_due = advanced.elapsed() >= PROGRESS_INTERVAL || self.is_stored_ahead();
+        if is_due || is_behind || self.is_stored_as_behind {
+            let until = self.complete_until.min(core.env.clock.now());
+            self.run.advance(&core, until, is_behind).await?;
+            self.stored_until = until;
             (*advanced, self.is_stored_as_behind) = (Instant::now(), is_behind);
         }
         Ok(())

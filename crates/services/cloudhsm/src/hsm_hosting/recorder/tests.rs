@@ -266,6 +266,40 @@ async fn an_open_run_becomes_a_gap_whether_or_not_its_hsm_starts_again() {
 }
 
 #[tokio::test]
+async fn a_progress_in_the_future_leaves_a_gap_before_the_next_start() {
+    let fixture = Fixture::new().await;
+    let core = &fixture.bench.core;
+    let used = core.env.clock.now();
+    let run = Run::new(core, fixture.cluster.clone(), HSM);
+    run.open(core, used.plus(120 * MINUTE), false)
+        .await
+        .unwrap();
+    fixture.bench.clock.run(MINUTE);
+    fixture.run_to_end(MockHsm::default()).await;
+    fixture.expect_gap("unclean-stop");
+    let coverage = inventory::coverage(core, &fixture.cluster).unwrap();
+    let gap = &coverage.gaps[0];
+    assert!((gap.from.0..=gap.until.0).contains(&used.0), "{gap:?}");
+}
+
+#[tokio::test]
+async fn the_progress_is_stored_again_when_the_clock_is_set_back() {
+    let fixture = Fixture::new().await;
+    let corrected = fixture.bench.core.env.clock.now();
+    fixture.bench.clock.jump(120 * MINUTE);
+    let (recording, _) = fixture.start(MockHsm::default()).await;
+    assert!(fixture.progress()[0].complete_until > corrected.0);
+    fixture.bench.clock.jump_back(120 * MINUTE);
+    let stored = async {
+        while fixture.progress()[0].complete_until > corrected.0 {
+            sleep(TICK / 10).await;
+        }
+    };
+    timeout(MINUTE, stored).await.unwrap();
+    recording.finish(MINUTE).await;
+}
+
+#[tokio::test]
 async fn coverage_begins_after_the_gaps_that_no_longer_fit() {
     let fixture = Fixture::new().await;
     for _ in 0..100 {
