@@ -152,7 +152,7 @@ pub async fn page(
             search.gaps.extend(Gap::of_empty_result(&search.filter));
         }
         let of_hsms = search.find_hsm_gaps(start, end, progress).await?;
-        notes.0.extend(of_hsms.into_iter().map(Into::into));
+        notes.0.extend(of_hsms.map(Into::into));
     }
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
@@ -272,46 +272,43 @@ impl Search<'_> {
     }
 
     /// Notes the periods between `start` and `end` in which the uses that it seeks may be missing.
-    /// Returns the notes about recent uses.
+    /// Returns the note about uses of HSM keys, if there is one.
     async fn find_hsm_gaps(
         &mut self,
         start: UnixMillis,
         end: UnixMillis,
         progress: io::Result<Vec<HsmProgress>>,
-    ) -> Result<BTreeSet<String>, Failure> {
-        let Some(filter) = self.filter.of_hsm_gaps() else {
-            return Ok(BTreeSet::new());
-        };
-        let (mut gaps, mut position) = (HsmGaps::new(&self.filter, start..=end), None::<String>);
-        for _ in 0..RESOLVING_PAGES_MAX {
-            let query = Query {
-                start,
-                ..self.whole_history(filter.clone())
-            };
-            let (found, next) = self
-                .read(query, position.as_deref(), RESOLVING_PAGE_SIZE)
-                .await?;
-            for event in &found {
-                gaps.add(&event.json);
+    ) -> Result<Option<String>, Failure> {
+        let mut gaps = HsmGaps::new(&self.filter, start..=end);
+        if let Some(filter) = self.filter.of_hsm_gaps() {
+            let mut position = None::<String>;
+            for _ in 0..RESOLVING_PAGES_MAX {
+                let query = Query {
+                    start,
+                    ..self.whole_history(filter.clone())
+                };
+                let (found, next) = self
+                    .read(query, position.as_deref(), RESOLVING_PAGE_SIZE)
+                    .await?;
+                for event in &found {
+                    gaps.add(&event.json);
+                }
+                position = next;
+                if position.is_none() {
+                    break;
+                }
             }
-            position = next;
-            if position.is_none() {
-                break;
+            if position.is_some() {
+                gaps.add_unread();
             }
-        }
-        if position.is_some() {
-            gaps.add_unread();
         }
         let (call, account) = (self.call, self.call.caller.account.to_string());
-        let is_searched = |run: &HsmProgress| {
-            run.account == account
-                && run.region == call.region.as_str()
-                && filter.concerns_cluster(&run.cluster)
-        };
+        let is_searched =
+            |run: &HsmProgress| run.account == account && run.region == call.region.as_str();
         gaps.add_progress(progress, is_searched, call.core.env.clock.now());
-        let (reasons, notes) = gaps.into_reasons_and_notes();
+        let (reasons, note) = gaps.into_reasons_and_note();
         self.hsm_gaps = reasons;
-        Ok(notes)
+        Ok(note)
     }
 
     fn whole_history(&self, filter: Filter) -> Query {

@@ -2,9 +2,11 @@
 
 use std::io::Write;
 
+use strongroom_audit::cloudtrail::Filter;
 use strongroom_base::input;
 use strongroom_commands::commands::audit::list::{self, Format};
 use strongroom_commands::commands::audit::source::Coverage;
+use strongroom_service_cloudtrail::search::HsmGaps;
 
 use super::listing::OtherNodes;
 use super::local_search;
@@ -22,15 +24,20 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     options.export(None, |out| search_folder(arguments, out))
 }
 
+fn other_nodes(own: bool, all_nodes: bool, filter: &Filter) -> OtherNodes {
+    let needs_all = filter.needs_synonyms() || HsmGaps::is_hsm_search(filter);
+    match (own, all_nodes || needs_all) {
+        (true, _) => OtherNodes::None,
+        (false, false) => OtherNodes::Former,
+        (false, true) => OtherNodes::All,
+    }
+}
+
 fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage, BoxError> {
     let Source { server, options } = arguments;
     let region = options.api.region_option().map(input::region).transpose();
     let region = region.map_err(|reason| format!("--region: {reason}"))?;
-    let others = match (options.own, options.all_nodes || options.has_names()) {
-        (true, _) => OtherNodes::None,
-        (false, false) => OtherNodes::Former,
-        (false, true) => OtherNodes::All,
-    };
+    let others = other_nodes(options.own, options.all_nodes, &options.filter());
     let (data, _source) = (server.data()?, super::evicted::attach(server)?);
     local_search::search(
         &data,
@@ -49,3 +56,6 @@ fn search_folder(arguments: &Arguments, out: &mut dyn Write) -> Result<Coverage,
         },
     )
 }
+
+#[cfg(test)]
+mod tests;

@@ -221,25 +221,22 @@ pub(super) fn search(
         _ => false,
     };
     let linked = listing.paths(linked);
+    let mut of_hsms = HsmGaps::new(&filter, period.clone());
     if let Some(of_gaps) = filter.of_hsm_gaps() {
-        let mut gaps = HsmGaps::new(&filter, period.clone());
         add_hsm_gaps(
-            &mut gaps,
+            &mut of_hsms,
             &mut scan,
             &linked,
             &of_gaps,
             region,
             *period.start(),
         )?;
-        let is_searched = |run: &HsmProgress| {
-            region.is_none_or(|region| region.as_str() == run.region)
-                && of_gaps.concerns_cluster(&run.cluster)
-        };
-        gaps.add_progress(hsm_progress, is_searched, env.clock.now());
-        let (reasons, notes) = gaps.into_reasons_and_notes();
-        coverage.gaps.extend(reasons);
-        coverage.notes.extend(notes);
     }
+    let is_searched = |run: &HsmProgress| region.is_none_or(|region| region.as_str() == run.region);
+    of_hsms.add_progress(hsm_progress, is_searched, env.clock.now());
+    let (reasons, note) = of_hsms.into_reasons_and_note();
+    coverage.gaps.extend(reasons);
+    coverage.notes.extend(note);
     coverage.gaps.extend(unfetched_periods(&scan));
     let lacks_standby = archived::lacks_standby(
         &audit_folder(data),

@@ -1,6 +1,6 @@
 //! Describes the periods of a search in which an HSM's uses may be missing from the log. The API
 //! and the search of a data folder both take them from the log's own records of those gaps, and from
-//! the progress of the running HSMs.
+//! the progress of the running HSMs. The rule is in docs/design/hsm-uses.md.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -11,28 +11,44 @@ use serde_json::Value;
 use strongroom_audit::cloudtrail::{DENIED_OVERFLOW, Filter, OutcomeFilter};
 use strongroom_aws::time::{iso8601, parse_iso8601};
 use strongroom_base::UnixMillis;
-use strongroom_core::audit::hsm_progress::HsmProgress;
+use strongroom_core::audit::hsm_progress::{HsmProgress, PROGRESS_AGE_MAX};
 
 /// The most gaps that a search describes one by one.
 const DESCRIBED_MAX: usize = 10;
 const FURTHER: &str = "The record of HSM key uses may have further gaps in this period. Search for the operation HsmUseGap to list them.";
+const GENERAL_NOTE: &str = "This search may lack uses of HSM keys. A search for the operation UseHsmKey covers all nodes, and names any gap.";
+/// A progress that is further in the future was stored by a wrong clock.
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 
 /// The gaps that overlap the period of a search.
 pub struct HsmGaps {
     period: RangeInclusive<UnixMillis>,
     seeks_denials: bool,
+    /// The filter for the logged gaps that concern the search, if it looks them up.
+    of_gaps: Option<Filter>,
+    /// Whether the search names nothing, so that uses of HSM keys are only a part of its result.
+    is_general: bool,
     reasons: BTreeSet<String>,
-    notes: BTreeSet<String>,
+    /// The earliest progress of the healthy HSMs, if it is before the end of the search.
+    logged_until: Option<UnixMillis>,
 }
 
 impl HsmGaps {
+    /// Returns whether `filter`, whose names must have been resolved, names an HSM's cluster, key or
+    /// user, or the operation `UseHsmKey`.
+    pub fn is_hsm_search(filter: &Filter) -> bool {
+        !is_general(filter) && filter.of_hsm_gaps().is_some()
+    }
+
     /// Begins with no gap, for a search with `filter`.
     pub fn new(filter: &Filter, period: RangeInclusive<UnixMillis>) -> Self {
         Self {
             period,
             seeks_denials: filter.outcome != Some(OutcomeFilter::Success),
+            of_gaps: filter.of_hsm_gaps(),
+            is_general: is_general(filter),
             reasons: BTreeSet::new(),
-            notes: BTreeSet::new(),
+            logged_until: None,
         }
     }
 
@@ -50,42 +66,50 @@ impl HsmGaps {
         }
     }
 
-    /// Takes the progress of the running HSMs, of which `is_searched` selects some.
-    ///
-    /// A search until now always ends after the progress. Unless the HSM is stalled, a note
-    /// therefore says until when the answer is complete. Any other search that ends later is incomplete.
+    /// Takes the progress of the running HSMs, of which `is_searched` selects those of the
+    /// searched account and Region.
     pub fn add_progress(
         &mut self,
         progress: io::Result<Vec<HsmProgress>>,
         is_searched: impl Fn(&HsmProgress) -> bool,
         now: UnixMillis,
     ) {
+        if !self.is_general && self.of_gaps.is_none() {
+            return;
+        }
         let all = progress.unwrap_or_else(|error| {
             self.reasons.insert(format!(
                 "Recent uses of HSM keys may be missing, because the progress of the HSMs cannot be read: {error}."
             ));
             Vec::new()
         });
-        let end = *self.period.end();
-        for run in all
-            .iter()
-            .filter(|run| is_searched(run) && run.complete_until <= end.0)
-        {
-            let lead = format!(
-                "Uses of the keys of {} on {} from {} on",
-                run.cluster,
-                run.hsm,
-                iso8601(UnixMillis(run.complete_until)),
-            );
-            match (run.is_stalled(now), end < now) {
-                (true, _) => self.reasons.insert(format!(
-                    "{lead} may not be recorded (not-logged): the HSM has a backlog, or its server is stopped or sealed. Only a search that ends before that time is complete."
-                )),
-                (false, true) => self.reasons.insert(format!(
-                    "{lead} may not be logged yet. End the search before that time, or repeat it in 15 minutes."
-                )),
-                (false, false) => self.notes.insert(format!("{lead} may not be logged yet.")),
+        for run in all.iter().filter(|run| is_searched(run)) {
+            let stored = UnixMillis(run.complete_until);
+            let is_ahead = stored.since(now) > CLOCK_SKEW_MAX;
+            let until = match is_ahead {
+                true => UnixMillis(now.0.saturating_sub(UnixMillis(0).plus(PROGRESS_AGE_MAX).0)),
+                false => stored.min(now),
             };
+            let of_gaps = self.of_gaps.as_ref();
+            if until > *self.period.end()
+                || of_gaps.is_some_and(|filter| !filter.concerns_cluster(&run.cluster))
+            {
+                continue;
+            }
+            if is_ahead || run.is_stalled(now) {
+                let cause = match is_ahead {
+                    true => "the clock of its server was ahead",
+                    false => "the HSM has a backlog, or its server is stopped or sealed",
+                };
+                self.reasons.insert(format!(
+                    "Uses of the keys of {} on {} from {} on may not be recorded (not-logged): {cause}. Only a search that ends before that time is complete.",
+                    run.cluster,
+                    run.hsm,
+                    iso8601(until),
+                ));
+            } else if self.of_gaps.is_some() {
+                self.logged_until = Some(self.logged_until.map_or(until, |known| known.min(until)));
+            }
         }
     }
 
@@ -94,10 +118,27 @@ impl HsmGaps {
         self.reasons.insert(FURTHER.to_owned());
     }
 
-    /// Returns the cause and the remedy of each gap, and the notes that leave the search complete.
-    pub fn into_reasons_and_notes(self) -> (BTreeSet<String>, BTreeSet<String>) {
-        (self.reasons, self.notes)
+    /// Returns the reasons why the search is incomplete, and a note that leaves it complete.
+    pub fn into_reasons_and_note(self) -> (BTreeSet<String>, Option<String>) {
+        if self.is_general {
+            let may_lack_uses = !self.reasons.is_empty() || self.logged_until.is_some();
+            return (
+                BTreeSet::new(),
+                may_lack_uses.then(|| GENERAL_NOTE.to_owned()),
+            );
+        }
+        let note = self.logged_until.map(|time| {
+            format!(
+                "Uses of HSM keys from {} on may not be logged yet.",
+                iso8601(time)
+            )
+        });
+        (self.reasons, note)
     }
+}
+
+fn is_general(filter: &Filter) -> bool {
+    filter.operations.is_empty() && !filter.needs_synonyms() && filter.request.is_none()
 }
 
 /// Returns the period of a gap, its description, and whether it hides only denied uses.

@@ -79,7 +79,8 @@ pub struct Arguments {
     /// Only this node's own log, without those of former nodes and standbys
     #[arg(long)]
     pub own: bool,
-    /// Also this node's copies of the logs of the other current nodes, as with --principal and --key
+    /// Also this node's copies of the logs of the other current nodes, as with --principal, --key
+    /// and --operation UseHsmKey
     #[arg(long, conflicts_with = "own")]
     pub all_nodes: bool,
 }
@@ -201,7 +202,7 @@ impl Arguments {
         if self.json { Format::Json } else { self.format }
     }
 
-    pub fn has_names(&self) -> bool {
+    fn has_names(&self) -> bool {
         self.principal.is_some() || self.key.is_some()
     }
 

@@ -66,7 +66,7 @@ fn search(log: &Log, mut filter: Filter, (start, end): (i64, i64)) -> (Vec<i64>,
     for (_, event) in filter.of_hsm_gaps().iter().flat_map(select) {
         gaps.add(&event);
     }
-    (numbers, gaps.into_reasons_and_notes().0.len())
+    (numbers, gaps.into_reasons_and_note().0.len())
 }
 
 fn of_key(name: &str) -> Filter {
@@ -120,7 +120,8 @@ fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
         (with_operation("CN_LOGIN", of_key("new")), (0, 5000), 0),
         (with_operation(USE_HSM_KEY, Filter::default()), (0, 5000), 1),
         (Filter::default(), (0, 5000), 0),
-        (denied, (0, 5000), 1),
+        (denied.clone(), (0, 5000), 0),
+        (with_operation(USE_HSM_KEY, denied), (0, 5000), 1),
     ] {
         let (_, found) = search(&log, filter.clone(), period);
         assert_eq!(found, gaps, "{filter:?} {period:?}");
@@ -174,14 +175,18 @@ fn a_search_finds_the_totals_that_began_in_its_period_and_were_logged_later() {
 }
 
 #[test]
-fn a_search_is_complete_only_until_the_progress_of_each_hsm() {
+fn a_stalled_hsm_makes_a_search_incomplete_and_a_healthy_one_gives_a_note() {
     let (soon, overdue) = (9000, 3_600_000);
     // Whether the server runs, whether the HSM has a backlog, the time, the end of the search, and
     // the numbers of reasons and notes.
     for (is_running, is_behind, now, end, expected) in [
         (true, false, soon, 4999, (0, 0)),
         (false, true, overdue, 4999, (0, 0)),
-        (true, false, soon, 5000, (1, 0)),
+        (true, false, soon, 5000, (0, 1)),
+        // The clock was two hours ahead when the progress was stored, or differs by a second.
+        (true, false, -7_200_000, -7_260_000, (1, 0)),
+        (false, false, -7_200_000, -7_260_000, (1, 0)),
+        (true, false, 4000, 4000, (0, 1)),
         (true, false, soon, i64::MAX, (0, 1)),
         (false, false, soon, i64::MAX, (1, 0)),
         (true, true, soon, i64::MAX, (1, 0)),
@@ -198,19 +203,47 @@ fn a_search_is_complete_only_until_the_progress_of_each_hsm() {
         });
         file.write(folder.path(), runs.into()).unwrap();
         let _server = is_running.then_some(file);
-        let filter = of_key(FIRST);
-        let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(end));
-        let is_searched = |run: &HsmProgress| filter.concerns_cluster(&run.cluster);
-        gaps.add_progress(
-            hsm_progress::read(folder.path()),
-            is_searched,
-            UnixMillis(now),
-        );
-        let (reasons, notes) = gaps.into_reasons_and_notes();
+        let mut filter = of_key(FIRST);
+        filter.synonyms.concerns_hsm = true;
+        let mut gaps = HsmGaps::new(&filter, UnixMillis(i64::MIN)..=UnixMillis(end));
+        gaps.add_progress(hsm_progress::read(folder.path()), |_| true, UnixMillis(now));
+        let (reasons, note) = gaps.into_reasons_and_note();
         assert_eq!(
-            (reasons.len(), notes.len()),
+            (reasons.len(), usize::from(note.is_some())),
             expected,
             "{is_running} {is_behind} {now} {end}"
+        );
+    }
+}
+
+#[test]
+fn a_search_that_names_no_hsm_gets_at_most_a_note() {
+    let denied = Filter {
+        outcome: Some(OutcomeFilter::Denied),
+        ..Filter::default()
+    };
+    for (filter, is_behind, has_note) in [
+        (denied.clone(), true, true),
+        (denied, false, true),
+        (Filter::default(), true, true),
+        (Filter::default(), false, false),
+        (of_key("alias/of-kms"), true, false),
+    ] {
+        let run = HsmProgress {
+            account: String::new(),
+            region: String::new(),
+            cluster: FIRST.to_owned(),
+            hsm: "hsm-a".to_owned(),
+            complete_until: 5000,
+            is_behind,
+        };
+        let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(8000));
+        gaps.add_progress(Ok(vec![run]), |_| true, UnixMillis(9000));
+        let (reasons, note) = gaps.into_reasons_and_note();
+        assert_eq!(
+            (reasons.len(), note.is_some()),
+            (0, has_note),
+            "{filter:?} {is_behind}"
         );
     }
 }
@@ -223,10 +256,11 @@ fn a_sum_of_denied_uses_hides_no_success() {
     for (outcome, expected) in [(None, 1), (Some(OutcomeFilter::Success), 0)] {
         let filter = Filter {
             outcome,
+            operations: vec![USE_HSM_KEY.to_owned()],
             ..Filter::default()
         };
         let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(9));
         gaps.add(&event);
-        assert_eq!(gaps.into_reasons_and_notes().0.len(), expected);
+        assert_eq!(gaps.into_reasons_and_note().0.len(), expected);
     }
 }
