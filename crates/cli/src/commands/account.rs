@@ -10,7 +10,7 @@ use strongroom_admin::socket::reply::{Account, AccountAnswer, Accounts};
 use strongroom_admin::socket::{Refusal, request};
 use strongroom_base::input;
 use strongroom_commands::Masking;
-use strongroom_commands::commands::approver::NamedKey;
+use strongroom_commands::commands::approver::NamedKeyFile;
 use strongroom_server::accounts::parse_user_name;
 
 use crate::operator::Server;
@@ -96,8 +96,8 @@ enum Action {
         /// The 12-digit account ID
         account: String,
         /// At least three people, each with the file of their public key
-        #[arg(value_name = "NAME=FILE", value_parser = NamedKey::parse, required = true)]
-        approvers: Vec<NamedKey>,
+        #[arg(value_name = "NAME=FILE", value_parser = NamedKeyFile::parse, required = true)]
+        approvers: Vec<NamedKeyFile>,
         /// The number of approvers who must sign a request
         #[arg(long, value_name = "NUMBER", default_value_t = 2)]
         threshold: u8,

@@ -178,7 +178,7 @@ pub enum Command {
         "strongroom approve delete.request",
     ]))]
     Approve(approve::Arguments),
-    /// Create your key for approvals, and manage an account's approvers
+    /// Create your key for approvals, and manage the approvers
     #[command(after_help = help::examples(&["strongroom approver new-key", "strongroom approver list"]))]
     Approver(approver::Arguments),
     /// Manage certificate authorities, their certificates and ACME

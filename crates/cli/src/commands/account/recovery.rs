@@ -9,7 +9,7 @@ use strongroom_admin::socket::request;
 use strongroom_audit::cloudtrail::without_controls;
 use strongroom_base::{hex, input};
 use strongroom_commands::Masking;
-use strongroom_commands::commands::approver::NamedKey;
+use strongroom_commands::commands::approver::NamedKeyFile;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_process::proof::Subject;
 
@@ -93,21 +93,25 @@ pub(super) fn recover_policy(options: &Options, arn: &str) -> Result<(), BoxErro
 pub(super) fn set_approvers(
     options: &Options,
     account: &str,
-    approvers: &[NamedKey],
+    approvers: &[NamedKeyFile],
     threshold: u8,
 ) -> Result<(), BoxError> {
-    let encoded = |one: &NamedKey| (one.name.clone(), hex::encode(one.key.spki()));
+    let read = |one: &NamedKeyFile| one.read().map(|key| (one.name.clone(), key));
+    let approvers = approvers.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    let encoded = approvers
+        .iter()
+        .map(|(name, key)| (name.clone(), hex::encode(key.spki())));
     let request = options.request(Action::SetApprovers(Enrolment {
         account: account_id(account)?,
-        approvers: approvers.iter().map(encoded).collect(),
+        approvers: encoded.collect(),
         threshold,
     }))?;
     // The holders of the secret vouch for these keys, so they see them first.
-    for NamedKey { name, key } in approvers {
+    for (name, key) in approvers {
         output::note(&format!(
             "{}  {}",
             key.fingerprint(),
-            without_controls(name.clone())
+            without_controls(name)
         ));
     }
     let mut prover = options.ask_secret(&request)?;

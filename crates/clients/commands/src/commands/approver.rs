@@ -2,7 +2,7 @@
 
 mod roster;
 
-pub use roster::NamedKey;
+pub use roster::NamedKeyFile;
 
 use crate::api_client::Api;
 use crate::approver_key::NewKeyFile;

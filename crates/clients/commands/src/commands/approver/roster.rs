@@ -1,6 +1,6 @@
 //! Lists and changes the approvers of an account. The server demands their approval for a change.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use strongroom_approval::PublicKey;
 use strongroom_aws::strongroom::{
@@ -18,19 +18,18 @@ use crate::{BoxError, output};
 
 /// An approver, as a person names one on the command line.
 #[derive(Clone)]
-pub struct NamedKey {
+pub struct NamedKeyFile {
     /// The name that audit records show.
     pub name: String,
-    /// The public key.
-    pub key: PublicKey,
+    path: PathBuf,
 }
 
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("change").required(true).multiple(true))]
 pub(super) struct Update {
     /// Enrol this person with the file of their public key
-    #[arg(long, value_name = "NAME=FILE", value_parser = NamedKey::parse, group = "change")]
-    add: Vec<NamedKey>,
+    #[arg(long, value_name = "NAME=FILE", value_parser = NamedKeyFile::parse, group = "change")]
+    add: Vec<NamedKeyFile>,
     /// Remove this approver
     #[arg(long, value_name = "NAME", group = "change")]
     remove: Vec<String>,
@@ -41,21 +40,25 @@ pub(super) struct Update {
     api: Api,
 }
 
-impl NamedKey {
-    /// Parses `NAME=FILE`, and reads the public key in that file.
+impl NamedKeyFile {
+    /// Parses `NAME=FILE`.
     pub fn parse(text: &str) -> Result<Self, BoxError> {
         let parts = text.split_once('=');
         let (name, path) = parts.ok_or("expected NAME=FILE, such as alice=alice.pub")?;
-        let path = Path::new(path);
-        let key = match public_keys::in_file(path)?.as_slice() {
+        Ok(Self {
+            name: name.to_owned(),
+            path: path.into(),
+        })
+    }
+
+    /// Reads the public key in the file.
+    pub fn read(&self) -> Result<PublicKey, BoxError> {
+        let key = match public_keys::in_file(&self.path)?.as_slice() {
             [key] => PublicKey::from_spki(key).ok(),
             _ => None,
         };
         let reason = "expected one public key, as `strongroom approver new-key` writes it";
-        Ok(Self {
-            name: name.to_owned(),
-            key: key.ok_or_else(|| FileFault::new(path, reason))?,
-        })
+        Ok(key.ok_or_else(|| FileFault::new(&self.path, reason))?)
     }
 }
 
@@ -69,13 +72,16 @@ pub(super) fn list(api: &Api) -> Result<(), BoxError> {
 }
 
 pub(super) fn update(update: &Update) -> Result<(), BoxError> {
-    let new = |added: &NamedKey| NewApprover {
-        name: added.name.as_str().into(),
-        public_key: ApproverKey(added.key.spki().to_vec()),
-    };
+    let mut added = Vec::new();
+    for file in &update.add {
+        added.push(NewApprover {
+            name: file.name.as_str().into(),
+            public_key: ApproverKey(file.read()?.spki().to_vec()),
+        });
+    }
     let removed = update.remove.iter().map(|name| name.as_str().into());
     let request = UpdateApproversRequest {
-        add: Some(NewApproverList(update.add.iter().map(new).collect())),
+        add: Some(NewApproverList(added)),
         remove: Some(ApproverNameList(removed.collect())),
         threshold: update.threshold.map(|count| ApprovalCount(count.into())),
     };
