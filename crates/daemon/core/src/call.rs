@@ -87,7 +87,7 @@ impl Via {
     }
 }
 
-/// See [`Call::precondition`].
+/// A check that must pass before each commit of a call. See [`Call::precondition`].
 pub type Precondition<'p> = dyn Fn() -> Result<(), Failure> + Sync + 'p;
 
 /// An authenticated call.
@@ -164,7 +164,7 @@ pub struct NotedDenial {
 }
 
 impl<'c> Call<'c> {
-    /// Creates a call with an empty audit trail.
+    /// Creates a call for whose audit record no details are noted yet.
     pub fn new(
         core: &'c Core,
         op: &'static Op,
@@ -230,7 +230,8 @@ impl<'c> Call<'c> {
         }
     }
 
-    /// Clears the audit trail, because a new attempt may resolve other keys.
+    /// Clears the details noted for the audit record, because a retry of the call may resolve other
+    /// keys.
     pub fn begin_attempt(&self) {
         *self.trail() = Trail::default();
     }
@@ -357,7 +358,8 @@ impl<'c> Call<'c> {
         self.trail().additional.push((name.to_owned(), value));
     }
 
-    /// Notes the ARN of a resource or folder whose access the call concerns, in [`RESOURCE_ARNS`].
+    /// Lists `arn` under [`RESOURCE_ARNS`] in the audit record. Use it if the call concerns access
+    /// to a resource, or a folder of resources, that its parameters do not identify.
     pub fn note_concerned(&self, arn: &str) {
         let (item, mut trail) = (Value::from(arn), self.trail());
         let mut members = trail.additional.iter_mut();
@@ -412,7 +414,9 @@ impl<'c> Call<'c> {
         self.commit_guarded(time, changes, async { Ok(()) }).await
     }
 
-    /// As [`Self::commit`], while holding `guard`, which is acquired after any wait for the journal.
+    /// As [`Self::commit`], but awaits `guard` and holds its result, such as a lock, during the
+    /// commit. `guard` is awaited only after any new key material has been copied to the backup
+    /// journal, so that no lock is held during that wait.
     pub(crate) async fn commit_guarded<G>(
         &self,
         time: UnixMillis,

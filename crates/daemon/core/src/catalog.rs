@@ -38,7 +38,8 @@ pub struct Definition {
     /// Repairs the records of a store that is older than stored version 4, before any call is
     /// served. It runs again if it failed or the process was killed (docs/design/versions.md).
     pub migrate: fn(&Core) -> Task<'_, Result<(), Failure>>,
-    /// Creates records after unsealing, before any call is served.
+    /// Creates the records that the service needs. It runs after unsealing, before any call is
+    /// served.
     pub prepare: fn(&Arc<Core>) -> Task<'_, ()>,
     /// Registers handlers for messages from other nodes. Called only in a cluster.
     pub serve_nodes: fn(&Arc<Core>),
@@ -56,8 +57,9 @@ pub struct Definition {
     pub dependents: &'static [dependents::Kind],
     /// Its own tables in the store.
     pub store_tables: &'static [Table],
-    /// Functions that describe what an operator loses in a table by keeping one of two diverged
-    /// histories. A table can have several.
+    /// Functions that compare a table's rows in two diverged *histories* of the store, as after a
+    /// standby and its primary have both made changes. They tell the operator what is lost by
+    /// keeping only one history. A table can have several functions.
     pub comparisons: &'static [(Table, Compare)],
     /// Functions that find the writes to a table that need approval if their resource is protected.
     pub guards: &'static [(Table, Guard)],
@@ -74,7 +76,8 @@ pub struct Definition {
     pub condition_keys: &'static [&'static str],
     /// The keys and permissions that access to its resources requires or implies.
     pub needs: Needs,
-    /// The harm declarations for its audit records that belong to no row of `tables`.
+    /// Declares the harm, for notifications, that its audit records can indicate if they come from
+    /// no operation in `tables`.
     pub events: Events,
     /// Looks up the secrets that authorization decides on. Only Secrets Manager has it.
     pub find_secret: Option<FindSecret>,
@@ -150,7 +153,8 @@ impl Definition {
     }
 }
 
-/// Background work of a service. A job that changes records holds `core.lead()` meanwhile.
+/// Background work of a service. It runs on every node, so a job must hold `core.lead()`, which
+/// only the leader gets, while it changes records.
 pub struct Job {
     /// Names the job in the log if it fails.
     pub name: &'static str,
@@ -174,9 +178,9 @@ impl Job {
         Self::of(name, Work::Scheduled(schedule, run))
     }
 
-    /// Returns a job that repeats `R` in a task of its own until the server seals or stops. A hold
-    /// cancels the task, even during a round, and after the hold it starts again from
-    /// `R::default()`.
+    /// Returns a job that repeats `R` in a task of its own until the server seals or stops. If the
+    /// server is put on hold, the task is cancelled, even in the middle of its work. When the hold
+    /// ends, it starts again from `R::default()`.
     pub const fn routine<R: Routine + Default + 'static>(name: &'static str) -> Self {
         Self::long_running(name, |core| Box::pin(runner::repeat(core, R::default())))
     }
@@ -231,7 +235,8 @@ pub struct Row {
     pub op: Op,
     /// Decodes, authorizes and runs it.
     pub run: Run,
-    /// The harm that it can do. A test requires this of every operation that changes something.
+    /// The harm that it can do, for notifications. A test requires a declaration for every
+    /// operation that changes something.
     pub harms: Option<&'static [Declaration]>,
 }
 
@@ -370,7 +375,7 @@ impl Catalog {
     }
 }
 
-/// Identifies a service more cheaply than its name does.
+/// Returns the memory address of `service`, which is cheaper to hash and compare than its name.
 fn address(service: &Service) -> usize {
     std::ptr::from_ref(service).addr()
 }

@@ -90,8 +90,8 @@ pub struct Dependents {
     pub groups: Vec<Group>,
     /// One sentence for each reason why the result may be incomplete.
     pub gaps: BTreeSet<String>,
-    /// Whether the data of a resource is still being counted. A later search may then find fewer
-    /// dependents.
+    /// Whether a bucket is listed although its objects under the key are still being counted. If it
+    /// turns out to have none, a later search may find fewer dependents.
     pub is_counting: bool,
 }
 
@@ -128,7 +128,8 @@ struct Paging {
     start: Position,
     /// The number of tables that the search has begun.
     tables: usize,
-    /// The action that lists the current table, if the caller lacks that permission.
+    /// The action that the caller would need to list the current table's resources, or `None` if
+    /// the caller has it.
     lacking: Option<String>,
     page: Page,
 }
@@ -141,7 +142,7 @@ pub struct Search<'s> {
     pub keys: &'s [&'s Key],
     /// The caller. A search without one needs no permission.
     pub requester: Option<&'s Requester<'s>>,
-    /// The only account whose resources are read.
+    /// The only account whose resources are read, or `None` to read all accounts.
     account: Option<AccountId>,
     kind: &'static Kind,
     found: &'s mut BTreeMap<String, Dependents>,
@@ -315,8 +316,8 @@ impl Search<'_> {
         self.gaps.insert(self.denial(action));
     }
 
-    /// Visits the records of `table`, whose names must begin with their account, if the caller has
-    /// `list_action`.
+    /// Visits the records of `table`, whose names must begin with their account. If the caller
+    /// lacks `list_action`, it notes a gap instead, unless the search is for moving.
     pub async fn scan<R: Record + Send>(
         &mut self,
         table: Table,
@@ -375,7 +376,8 @@ impl Search<'_> {
         self.paging.is_some()
     }
 
-    /// Returns whether the keys are destroyed if this search finds nothing.
+    /// Returns whether this is the server's own search before it deletes the keys. They are
+    /// destroyed if it finds no live dependent and no gap.
     pub fn decides_deletion(&self) -> bool {
         self.requester.is_none() && self.account.is_some()
     }
@@ -390,7 +392,7 @@ impl Search<'_> {
         self.found.contains_key(key_arn)
     }
 
-    /// See [`resolve_key`].
+    /// Returns the key that an ID, alias or ARN means in `account` and `region`, if there is one.
     pub fn resolve(
         &self,
         account: AccountId,
@@ -431,7 +433,7 @@ impl Search<'_> {
         groups.push(group);
     }
 
-    /// Notes that the data of a resource under `key_arn` is still being counted.
+    /// Notes that a bucket's objects that are encrypted under `key_arn` are still being counted.
     pub fn note_counting(&mut self, key_arn: &str) {
         if let Some(dependents) = self.found.get_mut(key_arn) {
             dependents.is_counting = true;

@@ -64,8 +64,8 @@ pub trait Operation: Sized + Send + Sync + 'static {
         Ok(())
     }
 
-    /// Does one-time work that authorization depends on, before the first attempt. The call is not
-    /// authorized yet.
+    /// Does one-time work that authorization depends on. It runs before the call is first
+    /// authorized, and is not repeated if the call is retried.
     fn prepare(
         _call: &Call<'_>,
         _input: &Self::Input,
@@ -130,7 +130,8 @@ pub enum Target<'i> {
         /// The forms of reference that the operation accepts.
         naming: Naming,
     },
-    /// The related multi-Region key in another Region. If there is none, no permission is checked.
+    /// The primary or replica that the multi-Region key `reference` has in `region`. If there is
+    /// none, no permission is checked.
     RelatedKey {
         /// The key, as the client wrote it.
         reference: &'i str,
@@ -144,7 +145,8 @@ pub enum Target<'i> {
         /// The key as the client named it, if it did.
         reference: Option<&'i str>,
     },
-    /// An existing alias and the key it names; on the alias only identity policies decide.
+    /// An existing alias and the key that it names. The caller needs permission on both. For the
+    /// alias, only identity policies apply.
     Alias {
         /// The name.
         name: &'i str,
@@ -453,8 +455,9 @@ impl<'r> TargetCheck<'r, '_> {
         self.decide_own(&ResourceRef::Own(resource, &[]), place)
     }
 
-    /// Authorizes the creation of a resource in another Region. For an invalid Region it uses the
-    /// current one, which is harmless because nothing can be created there.
+    /// Authorizes the creation of a resource in another Region. If `region` is invalid, the call's
+    /// own Region is used instead. That is harmless, because nothing can be created in an invalid
+    /// Region.
     fn own_in(&self, region: &str, place: Where<'_>) -> Result<Resource, Failure> {
         match region.parse() {
             Ok(region) => self.decide_own(&ResourceRef::OwnIn(&region), place),
@@ -485,9 +488,9 @@ impl<'r> TargetCheck<'r, '_> {
     /// actions also its permissions boundary.
     fn entity(&self, entity: &Entity<'_>) -> Result<Resource, Failure> {
         let known = entity.look_up(self.call)?;
-        // The server makes IAM calls with a delegation when an owner shares a resource. The
-        // delegated check then decides alone, and the caller's IAM policies are not evaluated here.
-        // No request can set a delegation.
+        // When the owner of a resource shares it, the server itself makes IAM calls, and sets their
+        // `delegation`. That check then decides alone, and the caller's IAM policies are not
+        // evaluated here. No request can set a delegation.
         if let Some(check) = self.call.delegation {
             return check().map(|()| Resource::Account);
         }
@@ -583,8 +586,8 @@ impl<'r> TargetCheck<'r, '_> {
             );
             return Err(refuse_with(KmsException::AccessDenied, text));
         }
-        // A denial reveals nothing about another account's key except its ARN. So that key is
-        // described by its ARN alone, without its policy or tags.
+        // A denial must reveal nothing about another account's key except its ARN. Such a key is
+        // therefore described by its ARN alone, without its policy or tags.
         let (resource_ref, place) = if is_own {
             (ResourceRef::Key(key), Where::Resource(&key.arn))
         } else if denial.is_of_callers_side() {
@@ -737,7 +740,7 @@ impl<'r, O: Operation> Authorized<'r, O> {
         &self.call.core.env
     }
 
-    /// Returns the call, with its caller, Region and audit trail.
+    /// Returns the call, with its caller, its Region and the details for its audit record.
     pub fn call(&self) -> &'r Call<'r> {
         self.call
     }

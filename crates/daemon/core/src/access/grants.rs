@@ -1,7 +1,7 @@
 //! Grants: matching them to callers, their tokens, and their removal when a key is deleted.
 //!
-//! `policy` evaluates the effect of a matching grant. An unreadable grant is an error, and
-//! therefore a denial.
+//! The crate `strongroom_policy` evaluates the effect of a matching grant. An unreadable grant is
+//! an error, and therefore a denial.
 
 mod applicable;
 mod constraints;
@@ -105,7 +105,8 @@ pub(crate) fn remove_some(core: &Core, key: &KeyName) -> Result<Option<Changes>,
     Ok(Some(changes))
 }
 
-/// Adds the removal of a key's grant count, which remains after [`remove_some`] has finished.
+/// Adds to `changes` the deletion of the record that counts a key's grants. That record still
+/// exists after [`remove_some`] has removed the last grant.
 pub(crate) fn remove_count(
     records: &Repository,
     key: &KeyName,

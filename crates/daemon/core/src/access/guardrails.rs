@@ -1,5 +1,6 @@
 //! Guardrails: policies that operators apply to whole accounts. A change is audited, and is in
-//! force once it is acknowledged. No principal of an account can change its guardrail.
+//! force by the time the operator's command returns. No principal of an account can change its
+//! guardrail.
 
 use strongroom_base::id::AccountId;
 use strongroom_policy::{Grammar, Policy};

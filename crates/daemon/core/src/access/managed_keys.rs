@@ -30,12 +30,12 @@ use crate::unsealed::Core;
 
 /// KMS Developer Guide, "Rotate AWS KMS keys": AWS managed keys rotate every year.
 const ROTATION_DAYS: u32 = 365;
-/// The reply to [`Create`] if the journal refuses the key. Ordinary replies are commit indexes. A
-/// node of an older release therefore takes this for a commit that it already has, and does not
-/// wait.
+/// The reply to [`Create`] if the key's material cannot be copied to the backup journal. An
+/// ordinary reply is the index of a commit for the asking node to wait for. A node of an older
+/// release takes this low value for a commit that it already has, and so does not wait.
 const JOURNAL_REFUSED: u64 = 0;
-/// As [`JOURNAL_REFUSED`], for a key that is refused because the account has used its share of
-/// etcd.
+/// As [`JOURNAL_REFUSED`], for a key that is refused because the account has used up its share of
+/// the space in etcd.
 const SHARE_REFUSED: u64 = 1;
 
 /// Asks the leader to create the key behind an alias. The call that needs the key is not forwarded
@@ -83,7 +83,8 @@ pub async fn ensure(call: &Call<'_>, targets: &[Target<'_>]) -> Result<(), Failu
     Ok(())
 }
 
-/// Returns the reply that names the cause of `failure` to the asking node, if there is one.
+/// Returns the reply to [`Create`] that stands for `failure`, or `None` if that failure has no
+/// reply of its own.
 fn refusal_reply(failure: &Failure) -> Option<u64> {
     match failure {
         Failure::Internal(Cause::Restricted(Restriction::JournalRequired)) => Some(JOURNAL_REFUSED),
@@ -124,7 +125,8 @@ async fn create_anywhere(core: &Core, name: &str, alias: &AliasName) -> Result<(
         return create(core, name, alias).await;
     };
     // If the leader does not answer, it is unknown whether the key was created. The client's own
-    // call has not run yet, though, so it fails as busy and not as uncertain.
+    // call has not run yet, though, and is safe to retry. It therefore fails with
+    // `StoreError::Busy`, and not with an error that says that its outcome is unknown.
     let index = nodes.ask_leader(&Create(alias.clone())).await;
     if matches!(index, Ok(JOURNAL_REFUSED)) {
         core.records.check(Activity::AddMaterial)?;
@@ -136,7 +138,8 @@ async fn create_anywhere(core: &Core, name: &str, alias: &AliasName) -> Result<(
         Some(_) => Ok(()),
         None if is_refused => Err(Cause::SpaceShare.into()),
         None => {
-            // A restriction of the leader usually applies to this node too.
+            // The leader may have been forbidden to add key material. This node then usually has
+            // the same restriction, and can report it as the cause.
             core.records.check(Activity::AddMaterial)?;
             Err(StoreError::Busy.into())
         }

@@ -85,7 +85,8 @@ pub enum Relation {
     ForeignCopy,
     /// An earlier version, with its number, of the transit key that has this alias.
     Version(u32, String),
-    /// The transit key with this alias, whose permissions govern the other key on the Vault port.
+    /// The latest version of a transit key, which has this alias. On the Vault port, its
+    /// permissions also govern the earlier version whose relative it is.
     Governor(String),
 }
 
@@ -96,8 +97,8 @@ pub struct Unrecorded {
     pub recorded: &'static str,
     /// The action of KMS that was checked with it.
     pub checked: &'static str,
-    /// Whether `checked` applies to the key that the audit record names. If not, the record does
-    /// not name the key.
+    /// Whether `checked` applies to the key that the audit record names. If not, it applies to a
+    /// key that the record does not identify.
     pub is_on_same_key: bool,
 }
 
@@ -147,7 +148,8 @@ impl KeyNeed {
     }
 }
 
-/// Looks up the key that an ID, alias or ARN names at `place`, unless there is none.
+/// Looks up the key that `name`, an ID, alias or ARN, means in this account and Region. Returns
+/// `None` if `name` is invalid or there is no such key.
 pub fn key_named(
     records: &Repository,
     (account, region): &Place,

@@ -131,7 +131,8 @@ pub(crate) fn alias(
         region: name.region.clone(),
         id: alias.record.target.clone(),
     };
-    // An alias is deleted before its key, so a missing target means damage or a concurrent change.
+    // An alias is deleted before its key, so an alias without its key means damage or a concurrent
+    // change.
     let key = records
         .key(&target)?
         .ok_or(Cause::Inconsistent("an alias's key is missing"))?;

@@ -11,7 +11,7 @@ use crate::operation::Input;
 /// The services for which this server knows every action, so that an unknown action must be a
 /// mistake. In other services, AWS has many valid actions that this server lacks.
 const COMPLETE_SERVICES: [&str; 3] = ["kms:", "secretsmanager:", "strongroom:"];
-/// Permissions that no operation lists.
+/// Valid actions that appear in no operation's list of actions.
 const OTHER_ACTIONS: [&str; 1] = ["kms:SynchronizeMultiRegionKey"];
 /// The most edits between a name and the one that is suggested for it.
 const EDITS_MAX: usize = 2;
@@ -95,7 +95,8 @@ pub fn unknown_actions_in(catalog: &Catalog, policy: &Policy) -> Vec<String> {
     warnings.collect()
 }
 
-/// Logs the unknown actions of a policy that `call` has saved. AWS's responses carry no warnings.
+/// Logs the first unknown action of a policy that `call` has saved. The client is not told, because
+/// AWS's responses have no place for a warning.
 pub(crate) fn warn_of_saved_policy(call: &Call<'_>) {
     let document = match &call.input {
         Input::Form(form) => form

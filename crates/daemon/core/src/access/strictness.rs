@@ -1,5 +1,5 @@
 //! Strict audit, under which an account's responses wait until their audit records are on disk.
-//! Only operators can set it, and a change is in force once it is acknowledged.
+//! Only operators can set it, and a change is in force by the time their command returns.
 
 use strongroom_base::id::AccountId;
 
@@ -19,8 +19,9 @@ pub async fn change(core: &Core, account: &str, strictness: Strictness) -> Resul
     change_account(core, account, operation, change).await
 }
 
-/// Returns the audit strictness of `call`. Both the caller's account and the owners of its
-/// resources count, because they all receive the event. An unreadable setting counts as strict.
+/// Returns the audit strictness of `call`. It is strict if the server, the caller's account or an
+/// owner of the call's resources requires that, because all these accounts receive the event. An
+/// unreadable setting is treated as strict.
 pub(crate) fn of_call(call: &Call<'_>) -> Strictness {
     let caller = std::iter::once(call.caller.account);
     of_accounts(call.core, caller.chain(call.other_owners()))

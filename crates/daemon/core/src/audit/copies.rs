@@ -1,6 +1,6 @@
-//! Where a node keeps the audit logs of other nodes, and how much of its own log they have. A
-//! *holder* is another node that keeps a copy of this node's log. The CloudTrail service does the
-//! copying; see `docs/design/audit.md`.
+//! Where a node keeps the audit logs of other nodes, and how much of this node's log the others
+//! have. A *holder* is another node that keeps a copy of this node's log. The CloudTrail service
+//! does the copying; see `docs/design/audit.md`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ pub struct Holders {
 /// The state of one node's copy.
 #[derive(Clone, Default)]
 pub struct Holder {
-    /// Its durable end, as last reported.
+    /// The position up to which the copy is on that node's disk, as last reported.
     pub end: Option<LogPosition>,
     /// Why it is behind, and since when.
     pub lag: Option<(Lag, Instant)>,
@@ -47,7 +47,8 @@ pub enum Lag {
     Unsupported,
     /// Its disk is nearly full.
     NoRoom,
-    /// This node's log is not a continuation of the copy, as after a return to a snapshot.
+    /// This node's log is not a continuation of the copy, as after this node's disk was reverted to
+    /// a snapshot.
     Diverged,
     /// A file cannot be read or written, for this reason.
     Failed(String),
@@ -96,9 +97,9 @@ impl Holders {
         });
     }
 
-    /// Waits until every other present node has the log up to `end`, skipping the nodes that are
-    /// late. Returns `false` if no other node has the log that far, although at least one is
-    /// configured to keep a copy.
+    /// Waits until every other present node has the log up to `end`, but at most `WAIT_MAX`. It
+    /// skips the nodes that lag or have missed an earlier wait. Returns `false` if no other node
+    /// has the log that far, although at least one is configured to keep a copy.
     pub async fn wait(&self, nodes: &Nodes, end: LogPosition) -> bool {
         if !nodes.copies_audit_log() {
             return true;

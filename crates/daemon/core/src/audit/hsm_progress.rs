@@ -1,8 +1,9 @@
-//! Up to when the log has the uses of each running HSM's keys (docs/design/hsm-uses.md).
+//! The *progress* of each running HSM: the time up to which the uses of its keys are in the audit
+//! log (docs/design/hsm-uses.md).
 //!
-//! The store has this progress, and every node copies it to a file beside its log, because a search
-//! of a data folder cannot read the store. The server locks that file while it is unsealed, so a
-//! reader can tell whether further uses will be logged.
+//! The progress is kept in the store. Every node also copies it to a file in its log's folder,
+//! because an audit search that reads a data folder directly cannot read the store. The server
+//! locks that file while it is unsealed, so a reader can tell whether further uses will be logged.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, BufReader, ErrorKind, Write};
@@ -14,10 +15,11 @@ use serde::{Deserialize, Serialize};
 use strongroom_base::{UnixMillis, durable};
 
 const FILE: &str = "hsm-progress.json";
-/// The progress of a running HSM is never older than this, unless its totals are not logged.
+/// The most by which a running HSM's progress normally trails the current time. A greater age means
+/// that the uses of its keys are not reaching the log.
 pub const PROGRESS_AGE_MAX: Duration = Duration::from_secs(15 * 60);
 
-/// The progress of an HSM whose orderly stop is not recorded.
+/// The progress of an HSM that is running, or that has ended without a record of an orderly stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HsmProgress {
     /// The account of the cluster.
@@ -28,13 +30,16 @@ pub struct HsmProgress {
     pub cluster: String,
     /// The ID of the HSM.
     pub hsm: String,
-    /// Each use before this Unix time in milliseconds is in the log, or within a logged gap.
+    /// Each use before this Unix time in milliseconds is in the log, or within a period for which
+    /// the log says that uses are missing.
     pub complete_until: i64,
-    /// Whether later uses are known to wait for longer than usual, or to be lost.
+    /// Whether the uses after `complete_until` are known to be lost, or to take longer than usual
+    /// to reach the log.
     pub is_behind: bool,
 }
 
-/// Keeps the file current. Dropping it tells readers that no further use will be logged.
+/// Writes the progress file and holds its lock. Dropping this value unlocks the file, which tells
+/// readers that no further use will be logged.
 #[derive(Default)]
 pub struct ProgressFile {
     /// The content of the file, and the handle that holds its lock.
@@ -63,7 +68,8 @@ impl ProgressFile {
     /// Replaces the file in the log's `folder`. It blocks.
     ///
     /// # Errors
-    /// If the file cannot be written. The former one is then unlocked, so its HSMs count as behind.
+    /// If the file cannot be written. The previous file then remains but is unlocked, so [`read`]
+    /// reports all its HSMs as behind.
     pub fn write(&mut self, folder: &Path, progress: Vec<HsmProgress>) -> io::Result<()> {
         let (_former, mut handle) = (self.written.take(), None);
         durable::replace_file_with(folder, FILE, |file| {
@@ -76,7 +82,8 @@ impl ProgressFile {
     }
 }
 
-/// Returns the progress that the log's `folder` has. Without an unsealed server, every HSM is behind.
+/// Reads the progress file in the log's `folder`. If no unsealed server holds its lock, `is_behind`
+/// is set for every HSM.
 ///
 /// # Errors
 /// If the file cannot be read.
@@ -90,7 +97,8 @@ pub fn read(folder: &Path) -> io::Result<Vec<HsmProgress>> {
         let is_abandoned = match file.try_lock_shared() {
             Err(TryLockError::WouldBlock) => false,
             Err(TryLockError::Error(error)) => return Err(error),
-            // The server also unlocks a file that it has replaced.
+            // The file is unlocked only because the server has just replaced it, so read the new
+            // one.
             Ok(()) if file.metadata()?.ino() != path.metadata()?.ino() => continue,
             Ok(()) => true,
         };

@@ -3,7 +3,7 @@
 //! CloudTrail's signed list of delivered log files.
 //!
 //! Only the key process sees the private keys. This module holds their *tokens*, which are the
-//! private keys in encrypted form, and their public keys. It never uses them for another purpose.
+//! private keys in encrypted form, and their public keys. The keys sign nothing else.
 
 mod checkpoints;
 pub mod upkeep;

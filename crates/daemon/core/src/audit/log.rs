@@ -131,7 +131,7 @@ pub struct AuditLog {
     keeper: Option<JoinHandle<()>>,
 }
 
-/// The log that this process writes, and the position of its first write.
+/// The ID of the log that this process writes, and the position of the process's first write.
 #[derive(Clone, Copy)]
 struct Origin {
     id: [u8; 16],
@@ -142,9 +142,9 @@ struct Origin {
 struct Shared {
     writer: Mutex<Writer>,
     cells: Arc<SharedStatus>,
-    /// The queued records. Those that a runtime's ready tasks queue before the writing task gets to
-    /// run form a batch, and are written together. Each worker thread has its own batch, and all
-    /// other threads share one more.
+    /// The queued records. The first record of a batch spawns a task to write it. Records that are
+    /// queued before that task runs join the batch, and are written together. Each worker thread
+    /// has its own batch, and all other threads share one more.
     batches: [Mutex<Vec<Entry>>; 1 + WORKERS_MAX],
     messages: Weak<mpsc::SyncSender<Message>>,
 }
@@ -160,8 +160,8 @@ struct Entry {
 impl AuditLog {
     /// Opens the log in `folder`, creating the folder if necessary. A new segment continues from
     /// the last intact frame, and any bytes that a crash left after that frame stay untouched. If
-    /// the end that [`AuditLog::note_end`] recorded is missing from the folder, the log continues
-    /// from that end instead, and reports it as lost. On a full disk it appends to the last
+    /// the folder no longer has the last frame that the witness names, the chain continues from
+    /// that frame instead, and the status reports a lost end. On a full disk it appends to the last
     /// segment, if that is intact.
     ///
     /// # Errors
@@ -336,10 +336,9 @@ impl AuditLog {
         LogPosition::start_of(locked(&self.origin).start.segment)
     }
 
-    /// Replaces the log with a new one when the store adopts changes that another run of this
-    /// server made, as after a return to a snapshot. The log of that run had reached
-    /// `last_segment`. Call it before the store's records are opened. It blocks, and its effect is
-    /// durable.
+    /// Replaces a log that was reverted, as by a return to a disk snapshot. It is for when the
+    /// store adopts changes from another run of this server, whose log had reached `last_segment`.
+    /// Call it before the store's records are opened. It blocks, and its effect is durable.
     ///
     /// # Errors
     /// The same as [`AuditLog::replace`].
@@ -415,7 +414,8 @@ impl AuditLog {
         witness.write(&self.folder)
     }
 
-    /// Returns the fork with which to [replace](AuditLog::replace) a log that has lost its end. It blocks.
+    /// If the log has lost its last frames, returns the [`Fork`] to pass to [`AuditLog::replace`].
+    /// It blocks.
     ///
     /// # Errors
     /// If the remains of the segment in which the log ended cannot be read.
@@ -468,7 +468,7 @@ impl AuditLog {
         is_record && payload.len() <= PAYLOAD_BYTES_MAX
     }
 
-    /// Shows all further records to `observer`, unless the log already has an observer.
+    /// Passes all further records to `observer`, unless the log already has an observer.
     pub fn observe_with(&self, observer: Observer) {
         self.observer.get_or_init(|| observer);
     }
@@ -498,8 +498,8 @@ impl AuditLog {
         wait.await.map_err(|_| NotWritten)?
     }
 
-    /// Starts a new segment if the current limits require one, and then applies `limits`. Returns a
-    /// number that changes whenever a segment begins.
+    /// Starts a new segment if the open one has reached the current limits on age or size. From
+    /// then on, `limits` apply instead. Returns a number that changes whenever a segment begins.
     pub fn limit_segments(&self, limits: SegmentLimits) -> u64 {
         self.shared.writer().limit_segments(limits)
     }

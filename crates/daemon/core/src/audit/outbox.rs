@@ -23,15 +23,16 @@ const PAGE: usize = 250;
 const PAGES_PER_TURN: usize = 32;
 /// The maximum number of damaged entries that are tracked.
 const DAMAGED_MAX: usize = 65_536;
-/// In a cluster, the most entries that are kept in the outbox because no other node has a copy of
-/// their records yet.
+/// In a cluster, the most already logged entries that are kept in the outbox because no other node
+/// has a copy of their records yet.
 const UNCOPIED_MAX: usize = 1000;
 
 /// The state of moving records from the outbox to the log.
 #[derive(Default)]
 pub struct Outbox {
     damaged: Mutex<Damaged>,
-    /// Whether the entries from before the unsealing have reached the log.
+    /// Whether the entries that were already in the outbox when the server was unsealed have all
+    /// reached the log.
     is_recovered: AtomicBool,
     /// The other nodes' copies of this node's log. Before an entry is deleted, they get time to
     /// receive its record.
@@ -141,8 +142,8 @@ async fn move_all(
             return Ok(());
         }
     }
-    // The deletion may use the store's reserve. On a full disk, it frees pages of the store for the
-    // outbox entries of further revocations.
+    // The deletion may use the space that the store reserves for a full disk, because it frees
+    // pages that the outbox entries of further revocations need.
     let changes = Changes::default().using_reserve();
     let changes = entries.iter().fold(changes, Changes::delete_outbox);
     state.records.commit_from_any_node(changes).await?;

@@ -1,4 +1,5 @@
-//! Data events of S3 requests that were admitted and whose outcome the gateway has yet to report.
+//! The data events of S3 requests that the server has *admitted*, that is, authorized for the S3
+//! gateway, and whose outcome the gateway has yet to report.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -17,8 +17,8 @@ use crate::storage::records::key_stores::{BackingKey, KeyStoreLink};
 mod names;
 use names::Names;
 
-/// The maximum number of strings to mask in an error message, which no valid request reaches. With
-/// more, the whole message is masked.
+/// The most strings that are masked one by one in an error message. No valid request has that many
+/// to withhold. If a request has more, the whole message is masked.
 const WITHHELD_MAX: usize = 64;
 /// The length of a one-time code. A shorter string cannot be a complete code.
 const CODE_BYTES: usize = 6;
@@ -65,8 +65,8 @@ pub fn output<S: Shape>(output: &S) -> Value {
     }
 }
 
-/// Masks the values of `input` that must never be recorded in the error message `text`. A
-/// validation error quotes the invalid value, which may be such a secret.
+/// Returns the error message `text`, with any secret from `input` masked. A validation error quotes
+/// the invalid value, which may be a secret that must never be recorded.
 pub fn message(input: &Input<'_>, text: String) -> String {
     let mut withheld = Vec::new();
     match input {

@@ -17,10 +17,11 @@ const HOME_REGION: &str = "us-east-1";
 /// The service name in the records of operator actions.
 const OPERATORS: &str = "strongroom";
 const ROLLBACK_EVENT: &str = "AcceptRollback";
-/// The operation that opens a standby's store.
+/// The operation in the record of a standby's promotion, with which it takes over as the server.
 pub const PROMOTION_EVENT: &str = "PromoteStandby";
 const HOLD_EVENT: &str = "HoldServer";
-/// The operations that put a copy of a server into service.
+/// The operations that put a copy of a server, such as a restored backup or a standby, into
+/// service.
 pub const RESTORING_EVENTS: [&str; 3] = [ROLLBACK_EVENT, PROMOTION_EVENT, HOLD_EVENT];
 
 /// Returns whether `record` shows that a copy of a server was put into service. Before such a
@@ -53,14 +54,14 @@ pub(crate) fn of_key_with(env: &Env, operation: &str, key: &Key, details: Value)
     }
 }
 
-/// Adds the record that the replicas of the primary `key` were synchronized (KMS Developer Guide,
-/// "SynchronizeMultiRegionKey").
+/// Adds to `changes` the audit record which says that the replicas of the primary `key` were
+/// synchronized (KMS Developer Guide, "SynchronizeMultiRegionKey").
 pub fn put_synchronized(env: &Env, changes: Changes, key: &Key) -> Result<Changes, Failure> {
     let record = of_key(env, "SynchronizeMultiRegionKey", key);
     Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))
 }
 
-/// Adds the record that a restored server was put on hold.
+/// Adds to `changes` the audit record which says that a restored server was put on hold.
 pub fn put_hold(env: &Env, changes: Changes) -> Result<Changes, Failure> {
     let record = of_server(env, HOLD_EVENT)?;
     Ok(changes.put_outbox(&record.event_id, &encoded(&record)?))

@@ -32,7 +32,7 @@ pub struct Move<'m> {
     /// The ARN of the [`Dependent`](super::Dependent). The caller can supply any ARN, and the
     /// resource may no longer exist.
     pub resource_arn: &'m str,
-    /// The former key.
+    /// The key that is being replaced.
     pub source: &'m Key,
     /// The new key. In a rehearsal (see `is_rehearsal`), the new key may not exist yet, and this is
     /// then `source`.
@@ -44,7 +44,8 @@ pub struct Move<'m> {
 /// The result of a [`Step`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// The number of values or object versions that have moved since the last result.
+    /// The number of values or object versions that have moved since the step last returned for
+    /// this resource.
     pub moved: u64,
     /// Whether nothing is left that this step can move.
     pub is_finished: bool,
@@ -63,7 +64,8 @@ impl Move<'_> {
 }
 
 impl Remedy {
-    /// Returns the remedy for data that the server does not store.
+    /// Returns a remedy without automatic steps, for data that the server does not store and that a
+    /// person must therefore move.
     pub const fn manual(next_step: &'static str) -> Self {
         Self {
             redirect: None,

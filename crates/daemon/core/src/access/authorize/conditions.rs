@@ -1,5 +1,5 @@
-//! The condition keys of a request, its caller and its resource. A value that cannot be determined
-//! causes a denial, and an unknown key is absent.
+//! The condition keys of a request, its caller and its resource. If a policy reads a value that
+//! cannot be determined, the request is denied. An unknown condition key counts as absent.
 //!
 //! Source: KMS Developer Guide, "AWS KMS condition keys"; IAM User Guide, "AWS global condition
 //! context keys".
@@ -144,7 +144,7 @@ impl<'i> Keys<'i> {
         self.recipient = recipient;
     }
 
-    /// Sets the two keys that kms:ReEncryptOnSameKey compares.
+    /// Sets the two KMS keys that `kms:ReEncryptOnSameKey` compares.
     pub fn both_sides(&mut self, source: Target<'i>, destination: Target<'i>) {
         self.both_sides = Some([source, destination]);
     }
@@ -166,8 +166,8 @@ impl<'i> Keys<'i> {
         &self.context
     }
 
-    /// Sets the grant that CreateGrant requests. It must be no broader than a grant that authorizes
-    /// its creation.
+    /// Sets the grant that CreateGrant requests. An existing grant can authorize the request only
+    /// if this new grant is no broader than the existing one.
     pub fn asks_for_grant(&mut self, grant: &'i CreateGrantRequest) {
         self.new_grant = Some(grant);
     }
@@ -303,7 +303,7 @@ fn truth(value: bool) -> Values<'static> {
     one(if value { "true" } else { "false" })
 }
 
-/// The properties of a key that policies can test, apart from its tags and aliases.
+/// The properties of a KMS key that policies can test, apart from its tags and aliases.
 #[derive(Clone, Copy)]
 pub struct KeyTraits {
     /// The key spec.
@@ -355,7 +355,7 @@ pub struct RequestContext<'r, 'i> {
     pub source: &'r Source,
     /// The account that owns the resource.
     pub owner: AccountId,
-    /// The key, if the resource is one.
+    /// The KMS key, if the resource is one.
     pub key: Option<&'r Key>,
     /// Tags of the resource, if it is not a key and has any.
     pub resource_tags: &'r [TagRecord],
@@ -366,7 +366,7 @@ pub struct RequestContext<'r, 'i> {
     /// The cached result of verifying the recipient's attestation document: `None` if it is absent
     /// or invalid.
     pub attested: OnceCell<Option<Attestation>>,
-    /// Condition keys that override all others, for simulated requests.
+    /// For a simulated request, condition keys whose values take precedence over the real ones.
     pub stated: Option<&'r MapContext>,
 }
 
@@ -534,7 +534,7 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         self.core.access_time()
     }
 
-    /// Looks up a key that only temporary credentials have.
+    /// Looks up the condition key `aws:NAME`, if it is one that only temporary credentials have.
     fn session(&self, name: &str) -> Option<Values<'_>> {
         let session = &self.caller.session.as_ref()?.record;
         let second_factor = self.caller.second_factor();
@@ -558,7 +558,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         }
     }
 
-    /// Looks up a key that only a calling service can assert.
+    /// Looks up the condition key `aws:NAME`, if it describes the service, such as S3, through
+    /// which the request came. Clients cannot set these values.
     fn via(&self, name: &str) -> Values<'_> {
         let via = self.source.via.as_ref();
         let text =
@@ -683,7 +684,8 @@ impl<'r, 'i> RequestContext<'r, 'i> {
         };
         match named(self.core, &target, self.caller, self.region) {
             Ok(Some(key)) => Ok(one(key.arn())),
-            // The AWS managed key may not exist yet.
+            // If the name resolves to no key, use it as written. It may be the alias of the AWS
+            // managed key, which is created only on first use.
             Ok(None) | Err(Failure::Refused(_)) => Ok(one(written.clone())),
             Err(_) => Err(Undetermined),
         }
@@ -750,14 +752,15 @@ impl<'r, 'i> RequestContext<'r, 'i> {
             return Err(Undetermined);
         }
         // Uses are dated by the system clock. If that clock jumps ahead, the key must not look
-        // idle, so the current time is capped at domain time.
+        // idle, so the current time is capped at domain time, the server's own clock, which does
+        // not follow such a jump at once.
         let now = self.core.env.clock.now().min(self.core.domain_time());
         let idle = now.0.saturating_sub(UnixMillis::from(since).0);
         Ok(one((idle.max(0) / DAY_MILLIS).to_string()))
     }
 
-    /// KMS Developer Guide, "kms:ViaService": the service's endpoint in the Region; absent when the service
-    /// calls for itself.
+    /// Returns the regional endpoint of the service that calls KMS on the caller's behalf. It is
+    /// absent if that service is itself the caller (KMS Developer Guide, `kms:ViaService`).
     fn via_service(&self) -> Values<'_> {
         match &self.source.via {
             Some(via) if !matches!(self.caller.identity, Identity::Service) => {

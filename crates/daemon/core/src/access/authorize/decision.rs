@@ -1,5 +1,5 @@
 //! Collects the inputs of an authorization decision: the caller's policies, the resource's policy
-//! and grants, and the request's condition keys. `policy` evaluates them.
+//! and grants, and the request's condition keys. The crate `strongroom_policy` evaluates them.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -45,7 +45,7 @@ pub struct Requester<'r> {
     pub policies: CallerPolicies,
     /// The IDs of the grants whose grant tokens the request contains.
     pub shown: &'r [GrantId],
-    /// Condition keys that override all others, for simulated requests.
+    /// For a simulated request, condition keys whose values take precedence over the real ones.
     pub stated: Option<&'r MapContext>,
 }
 
@@ -193,7 +193,8 @@ impl<'r> Requester<'r> {
         Ok((decision, decided.copied()))
     }
 
-    /// Returns the statements that `select` finds for `action` on `resource_ref`.
+    /// Passes the request for `action` on `resource_ref` to `select`, with its policies but without
+    /// grants, and returns the policy statements that `select` picks.
     pub fn statements(
         &self,
         action: &str,
@@ -246,8 +247,8 @@ impl<'r> Requester<'r> {
         Ok(verdict(&decision))
     }
 
-    /// Requires `action` on `resource_ref` for `call`, and notes any denial in the call's audit
-    /// trail. Errors: AccessDeniedException, which names `place`.
+    /// Requires `action` on `resource_ref` for `call`, and notes any denial for the call's audit
+    /// record. Errors: `AccessDeniedException`, whose message names the resource as `place` says.
     pub fn require<'i>(
         &self,
         call: &Call<'_>,
@@ -305,8 +306,8 @@ impl<'r> Requester<'r> {
             && OF_BUCKET_POLICIES.contains(&action)
     }
 
-    /// S3 User Guide, "Blocking public access": with RestrictPublicBuckets, only services and the
-    /// owner's account have access.
+    /// S3 User Guide, "Blocking public access": if a bucket with a public policy has
+    /// `RestrictPublicBuckets`, only services and the owner's account have access.
     fn is_blocked_as_public(&self, resource_ref: &ResourceRef<'_>) -> bool {
         let ResourceRef::InBucket(_, bucket) = resource_ref else {
             return false;

@@ -6,7 +6,8 @@ use strongroom_policy::{At, Denial, PolicyType};
 
 use crate::identity::{Named, Policies, PolicyName};
 
-/// Returns the AccessDeniedException for `action`. The caller must be allowed to see `place`.
+/// Returns the AccessDeniedException for `action`. The message names the resource as `place` says,
+/// so `place` must contain nothing that the caller may not learn.
 pub(super) fn refusal(
     caller_arn: &str,
     action: &str,

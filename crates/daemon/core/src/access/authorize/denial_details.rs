@@ -13,8 +13,8 @@ use crate::identity::Identity;
 use crate::storage::key::Key;
 use crate::storage::records::{ConditionRecord, DenialRecord, GrantRecord, TagRecord};
 
-/// The condition keys that a denial reports, spelled as in AWS's documentation. These are all the
-/// keys that need no look-up.
+/// The condition keys that a denial reports, spelled as in AWS's documentation. Keys whose values
+/// need a look-up in the store, such as `kms:ResourceAliases`, are left out.
 const REPORTED_KEYS: &[&str] = &[
     "acm-pca:TemplateArn",
     "acm:CertificateAuthority",

@@ -20,8 +20,8 @@ use crate::storage::repository::{DeviceName, EntityName};
 
 /// The actions for which iam:PermissionsBoundary is the current boundary of the user or role, so
 /// that a policy can confine a delegated administrator to the users and roles that have a given
-/// boundary. For actions that set a boundary, the key is the new boundary (IAM User Guide,
-/// "Permissions boundaries for IAM entities").
+/// boundary. For actions that set a boundary, that condition key has the new boundary instead (IAM
+/// User Guide, "Permissions boundaries for IAM entities").
 const ACTIONS_UNDER_BOUNDARY: [&str; 15] = [
     "iam:AttachRolePolicy",
     "iam:AttachUserPolicy",
@@ -40,7 +40,8 @@ const ACTIONS_UNDER_BOUNDARY: [&str; 15] = [
     "iam:UpdateRoleDescription",
 ];
 
-/// A resource in the caller's account that identity policies name by ARN.
+/// A resource that identity policies name by ARN. It belongs to the caller's account, unless
+/// another account shares it.
 #[derive(Clone, Copy)]
 pub enum Entity<'i> {
     /// The calling user or root. Errors: ValidationError for any other kind of caller.
@@ -68,8 +69,8 @@ pub enum Entity<'i> {
     OwnerOfAccessKey(&'i str),
     /// An MFA device, by serial number.
     MfaDevice(&'i str),
-    /// The user to whom an MFA device is assigned, by serial number, or the device itself if it is
-    /// unassigned.
+    /// The user to whom the MFA device with this serial number is assigned, or the device itself if
+    /// it is unassigned.
     HolderOfMfaDevice(&'i str),
     /// A managed policy, by ARN.
     Policy(&'i str),
@@ -81,7 +82,8 @@ pub enum Entity<'i> {
     OidcProvider(&'i str),
     /// A resource as the client named it, and the function of its service that looks it up.
     Named(&'i str, ResourceLookup),
-    /// As `Named`, but a denial repeats the client's name, because the ARN would reveal too much.
+    /// As `Named`, but a denial names the resource as the client wrote it, because the ARN would
+    /// reveal too much.
     Concealed(&'i str, ResourceLookup),
     /// As `Named`, with a function that returns the resource's own condition keys.
     WithKeys(&'i str, ResourceLookup, KeysLookup),
@@ -279,7 +281,8 @@ fn federated_user(call: &Call<'_>, name: &str) -> Known {
     ))
 }
 
-/// IAM API, GetUser: without a name the user is the one whose access key signed.
+/// Looks up the calling user or root. A request without a user name refers to the user whose access
+/// key signed it (IAM API, `GetUser`).
 fn caller(call: &Call<'_>) -> Result<Known, Failure> {
     // The user's tags and path may have changed since authentication.
     match &call.caller.now(&call.core.records)?.identity {

@@ -1,5 +1,5 @@
-//! Decides which parts of each key in its account a caller may read, for the key inventory. It
-//! works from a compact copy of each key ([`KeyFacts`]).
+//! Decides for the key inventory which parts of each KMS key in the caller's account the caller may
+//! read. It works from a compact copy of each key ([`KeyFacts`]).
 //!
 //! INVARIANT: the answers equal those of [`Requester::decide`]. Decisions are cached only for the
 //! duration of one request.
@@ -64,11 +64,12 @@ pub struct KeyFacts {
     /// The tags.
     pub tags: Box<[TagRecord]>,
     policy: Excerpt,
-    /// The grantees of DescribeKey, or `None` if the key has more than [`GRANTS_MAX`] grants.
+    /// The grantees of the key's grants that allow `DescribeKey`, or `None` if the key has more
+    /// than [`GRANTS_MAX`] grants.
     grantees: Option<Box<[GrantParty]>>,
 }
 
-/// Evaluates the keys of the caller's account and Region.
+/// Decides what one caller may read of many KMS keys in its account and Region.
 pub struct KeyReader<'r> {
     requester: &'r Requester<'r>,
     classifier: Classifier<'r>,
@@ -85,7 +86,8 @@ struct KeyContext<'c> {
 }
 
 impl KeyReads {
-    /// Evaluates a single key.
+    /// Returns the parts of `key` that the caller may read, from a full authorization of each
+    /// action.
     pub fn of(requester: &Requester<'_>, key: &Key) -> Result<Self, Failure> {
         let mut reads = Self::default();
         for (is_allowed, action) in reads.0.iter_mut().zip(ACTIONS) {

@@ -17,8 +17,8 @@ use crate::storage::records::{ConditionRecord, SessionRecord, TagRecord};
 
 /// The most statements that one record quotes.
 const STATEMENTS_MAX: usize = 5;
-/// The age of the caller's MFA. It is recorded with the denial, because it would otherwise have
-/// grown when the decision is evaluated again later.
+/// The condition key for the seconds since the caller used MFA. Its value is recorded with the
+/// denial, because a later evaluation of the same request would compute a greater age.
 const MFA_AGE: &str = "aws:multifactorauthage";
 
 /// Returns the record of a denial, or `None` if the caller's account may not learn its cause.
@@ -29,7 +29,8 @@ pub(super) fn decision(
     context: &RequestContext<'_, '_>,
 ) -> Option<DecisionRecord> {
     let caller = &requester.caller;
-    // No policy is evaluated for a role that does not exist.
+    // This combination stands for a role that does not exist. No policy was evaluated for it, so
+    // there is no decision to record.
     let is_absent = matches!(resource_ref, ResourceRef::Own(..))
         && *denial == Denial::Missing(PolicyType::Resource);
     if is_absent || context.owner != caller.account {

@@ -84,7 +84,8 @@ impl<'r> TargetCheck<'r, '_> {
             keys.truth("sts:roleauthorizedbyidp", is_named);
         };
         let provider = who.provider_arn(partition, &account);
-        // Trust policies name a provider by its ARN or by its host; a Deny of either name counts.
+        // Trust policies name a provider by its ARN or by its host, so both names are evaluated. An
+        // Allow for one name suffices, and a Deny for either name refuses the call.
         let callers = [&provider, who.host()]
             .map(|name| Caller::web_identity(account, name, Some(Arc::clone(who))));
         let resource_ref = guarded(&role, arn);
@@ -120,8 +121,8 @@ impl<'r> TargetCheck<'r, '_> {
         Ok(role)
     }
 
-    /// Verifies the call's token for `account`. Each attempt repeats this, because the account's
-    /// registration of the provider may have changed.
+    /// Verifies the call's OIDC token for `account`. This is repeated whenever the call is retried,
+    /// because the account's registration of the identity provider may have changed.
     fn identify(&self, account: &AccountId, token: &str) -> Result<&'r Arc<WebIdentity>, Failure> {
         let (call, core) = (self.call, self.call.core);
         let unverified = Unverified::read(token)?.with_vault_audiences(call.vault_audiences);

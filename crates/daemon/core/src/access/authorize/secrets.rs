@@ -15,8 +15,8 @@ use crate::storage::records::TagRecord;
 use crate::storage::secrets::{SecretAttributes, SecretName};
 use crate::unsealed::Core;
 
-/// Replaces the six random characters that end a secret's ARN, if the secret does not exist. `*`
-/// and `??????` in a policy match it.
+/// Stands in for the six random characters at the end of the ARN of a secret that does not exist.
+/// `*` and `??????` in a policy match it.
 pub const UNKNOWN_SUFFIX: &str = "??????";
 
 impl<'r> TargetCheck<'r, '_> {
@@ -148,8 +148,8 @@ pub fn require_on_secret<'i>(
     }
 }
 
-/// Requires a further permission that only identity policies can give, on `arn` or on `*`. Errors:
-/// AccessDeniedException.
+/// Requires `action` on `arn`, which may be `*`, in addition to the permissions of the operation's
+/// targets. Only identity policies can allow it. Errors: AccessDeniedException.
 pub fn require_on_arn(call: &Call<'_>, action: &str, arn: &str) -> Result<(), Failure> {
     let (requester, resource_ref) = (Requester::of_call(call)?, ResourceRef::Own(arn, &[]));
     let place = resource_ref.arn().map_or(Where::Nowhere, Where::Resource);
@@ -244,7 +244,8 @@ pub fn resource_ref(secret: &dyn SecretAttributes) -> ResourceRef<'_> {
     }
 }
 
-/// Service Authorization Reference, "Condition keys for AWS Secrets Manager".
+/// Adds the condition keys that describe `secret` (Service Authorization Reference, "Condition keys
+/// for AWS Secrets Manager").
 pub fn condition_keys(secret: &dyn SecretAttributes, keys: &mut Keys<'_>) {
     keys.one("secretsmanager:secretid", secret.arn().to_owned());
     keys.maybe(

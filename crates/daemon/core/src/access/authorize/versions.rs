@@ -1,4 +1,5 @@
-//! Authorizes the use of an [earlier version](key_versions) of a transit key.
+//! Authorizes the use of an [earlier version](key_versions) of a transit key: a KMS key that is
+//! used through Vault's transit API.
 
 use std::sync::Arc;
 
@@ -12,11 +13,12 @@ use crate::failure::{Failure, refuse_with};
 use crate::storage::key::{Key, USABLE};
 
 impl<'r> TargetCheck<'r, '_> {
-    /// Returns an earlier version of the key `named`, which the caller may use through `alias`.
+    /// Looks up and authorizes an earlier `version` of `named`, the key that the request names as
+    /// `alias`.
     ///
-    /// The caller is already authorized on `named`, so its own policies need not also allow the
-    /// earlier version. A Deny, a guardrail or the version's own key policy can still refuse the
-    /// version.
+    /// The caller is already authorized on `named`, so the caller's policies need not also allow
+    /// the earlier version. A Deny, a guardrail or the version's own key policy can still refuse
+    /// the version.
     pub(super) fn version_of(
         &self,
         named: Arc<Key>,

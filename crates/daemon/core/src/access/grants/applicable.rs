@@ -1,5 +1,5 @@
-//! Finds the grants that apply to a caller. Only the principals that a grant names count, never a
-//! client's claims about itself or its possession of a grant token.
+//! Finds the grants that apply to a caller. A grant applies only to the principals that it names.
+//! Neither a client's claims about itself nor its possession of a grant token can replace that.
 
 use std::ops::ControlFlow;
 
@@ -19,8 +19,9 @@ use crate::unsealed::Core;
 ///
 /// For each grantee, only the most permissive grant is returned, because the others cannot change
 /// the decision. [`retiring`] handles RetireGrant.
-// KMS Developer Guide, "Grants in AWS KMS": grant tokens add nothing here, because grants take
-// effect at once, unless a development server is configured to delay them.
+// KMS Developer Guide, "Grants in AWS KMS": a grant token lets a caller use a grant that has not
+// taken effect yet. Here grants take effect at once, so tokens matter only on a development server
+// that is configured to delay grants.
 pub(crate) fn matching(
     requester: &Requester<'_>,
     key: &Key,

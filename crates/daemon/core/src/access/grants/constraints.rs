@@ -1,5 +1,6 @@
 //! Checks a request against the constraints of a grant, and checks that a new grant is at least as
-//! strict as its parent. An ambiguous input satisfies no constraint.
+//! strict as its *parent*, the grant that authorizes its creation. An encryption context with names
+//! that differ only in case satisfies no context constraint.
 //!
 //! Source: KMS API, GrantConstraints; KMS Developer Guide, "Best practices for AWS KMS grants".
 
@@ -14,7 +15,8 @@ use crate::storage::records::{GrantOperation, GrantTerms};
 pub(super) struct Wanted<'r> {
     /// The requested operation.
     pub operation: GrantOperation,
-    /// The encryption context. For ReEncrypt, that of the side being authorized.
+    /// The encryption context. For `ReEncrypt`, it is that of the source or of the destination,
+    /// whichever is being authorized.
     pub context: &'r [(&'r str, &'r str)],
     /// The resource on whose behalf a service calls.
     pub source_arn: Option<&'r str>,

@@ -129,7 +129,8 @@ async fn can_sign(state: &State, key: Option<&Stored<AuditKeyRecord>>) -> Result
     }
 }
 
-/// Creates a key, and removes the unusable token of the key `replaced`.
+/// Creates a key. `replaced` is the current key, if the key process refuses its token. That token
+/// is then deleted, and the public key is kept.
 async fn create_key(
     state: &State,
     keys: &AuditKeys,

@@ -19,7 +19,8 @@ use zstd::bulk::Compressor;
 const MAGIC: [u8; 4] = 0x184d_2a53_u32.to_le_bytes();
 /// The magic number and the length of the skippable frame.
 pub(super) const PREFIX_BYTES: usize = 8;
-/// The format version. It must change with the layout, or with the hash of the names in a block.
+/// The format version. It must change whenever the layout changes, or the way in which a `Block`
+/// hashes the names by which searches select it.
 const FORMAT: u8 = 1;
 /// The Zstandard level. Most bytes of a segment are random, so higher levels gain little.
 const LEVEL: i32 = 1;

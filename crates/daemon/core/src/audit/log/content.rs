@@ -42,8 +42,8 @@ pub struct SegmentId {
 
 /// Provides the segments that were evicted.
 pub trait SegmentSource: Send + Sync {
-    /// Returns the stored form of a segment. The error is a message for an operator, with the cause
-    /// and the remedy. It blocks for a limited time.
+    /// Returns the bytes of a segment's file, as the backup target has them. The error is a message
+    /// for an operator, with the cause and the remedy. It blocks for a limited time.
     fn fetch(&self, segment: SegmentId) -> Result<Vec<u8>, String>;
 }
 
@@ -249,7 +249,8 @@ impl StoredSegment {
         }
     }
 
-    /// Returns a part of its content. The last eight bytes need no decompression.
+    /// Returns a part of its content. A read of exactly the last eight bytes needs no
+    /// decompression, because the descriptor has them.
     ///
     /// # Errors
     /// [`ErrorKind::UnexpectedEof`] if the content ends before `range` does, and the errors of

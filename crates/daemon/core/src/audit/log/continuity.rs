@@ -21,7 +21,7 @@ const CHUNK_BYTES: u32 = 1 << 16;
 const ACCEPTED_FILE: &str = "accepted-gaps";
 const ACCEPTED_BYTES_MAX: u64 = 1 << 20;
 
-/// A segment whose predecessor is missing or lacks its end.
+/// A break in the hash chain: the segment before this one is missing, or lacks its last frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Break {
     /// The end of the nearest earlier segment, or `None` if there is no earlier segment, which is

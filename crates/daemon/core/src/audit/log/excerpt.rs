@@ -1,7 +1,7 @@
 //! Reads only those blocks of a compressed segment that a search needs. All functions block.
 //!
-//! Nothing here reports an error. After `None`, the caller reads the whole segment, and that read
-//! reports the cause.
+//! Nothing here reports an error. If a function returns `None`, the caller reads the whole segment,
+//! and that read reports the cause.
 
 use strongroom_audit::log::{SegmentRecords, Sieve};
 use zstd::bulk::Decompressor;

@@ -25,7 +25,7 @@ const ASK_INTERVAL_MIN: Duration = Duration::from_millis(250);
 const ANSWER_WAIT_MAX: Duration = Duration::from_millis(20);
 /// The delay before a failed or unanswered request for a signature is repeated.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
-/// How long `settle` waits for a signature: long enough to ask twice.
+/// How long `AuditLog::settle` waits for a signature: long enough to ask twice.
 const SETTLE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// A message to the keeper thread.
@@ -171,7 +171,8 @@ impl Keeper {
         self.finish_settling(now);
         let is_sync_due = {
             let writer = self.shared.writer();
-            // A record may have arrived since the check above. Its signature is requested first.
+            // A record may have arrived since the check above. If a request for its checkpoint is
+            // due, the sync is left to the next round, so that the request goes out first.
             is_due(self.sync_due(&writer))
                 && self.ask_due(&writer).is_none_or(|due| due > self.now())
         };

@@ -1,6 +1,7 @@
 //! Replaces a reverted log with a new log, its *successor* (docs/design/audit.md). A log is
-//! *reverted* if it once reached further than it does now, as after a return to a snapshot. It then
-//! has two *branches*: the lost one, and the one that this server has written since.
+//! *reverted* if it once reached further than it does now, as after the disk was returned to a
+//! snapshot. It then has two *branches*: the lost one, and the one that this server has written
+//! since.
 //!
 //! The successor is prepared in a folder of its own. Writing one file, the list of pending
 //! replacements, commits it, so a crash leaves either the old log or the successor whole. No
@@ -40,11 +41,12 @@ pub struct Fork {
     /// The position at which this server's branch diverges.
     #[n(1)]
     pub at: LogPosition,
-    /// A position that the other branch reached.
+    /// A position that the lost branch reached.
     #[n(2)]
     pub reached: LogPosition,
-    /// Whether a trail's stored delivery position, or its planned next step, may refer to another
-    /// branch than the one that the copies of this log hold.
+    /// Whether it is unclear which branch a CloudTrail trail has been delivering. The trail's
+    /// stored position in the log, or its planned next step, may then refer to a different branch
+    /// from the one in the copies of this log.
     #[n(3)]
     pub is_delivery_ambiguous: bool,
 }
@@ -64,8 +66,9 @@ pub struct Replaced {
     /// The first segment of the replaced log that has bytes after the fork.
     #[n(3)]
     diverged: u64,
-    /// Whether the successor took over records that an earlier process wrote, and that may have
-    /// been edited since, or lost records to damage.
+    /// Whether the successor's records may be altered or incomplete. That is so if it took over
+    /// records of an earlier process, which anyone may have edited since, or if it could not read a
+    /// damaged segment to its end.
     #[n(4)]
     pub is_doubtful: bool,
 }
@@ -166,8 +169,8 @@ pub fn move_segments(from: &Path, to: &Path, numbers: impl RangeBounds<u64>) -> 
 }
 
 /// Replaces the log in the folder `log`. The frames from `opened` on are trusted, because only this
-/// process has written them. Returns the number of the new log's first segment, its last segment,
-/// and its chain.
+/// process has written them. Returns three things of the new log: the number of its first segment,
+/// its open last segment, and its chain.
 pub(super) fn run(
     env: &Env,
     log: &Path,
@@ -218,8 +221,9 @@ fn prepare(
     opened: LogPosition,
 ) -> io::Result<(u64, Segment, Chain)> {
     let mut listed = segments(log)?;
-    // The new log is numbered above every segment of both branches, because the stored position of
-    // syslog delivery must precede the whole new log.
+    // The new log is numbered above every segment of both branches, because delivery to syslog
+    // resumes from a stored position. That position must precede the whole new log, or records
+    // would be skipped.
     let used = listed.last().map_or(0, |(number, _)| *number);
     let first = used.max(fork.reached.segment).saturating_add(1);
     let mut successor = Successor {

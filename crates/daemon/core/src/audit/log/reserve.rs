@@ -1,9 +1,10 @@
 //! The reserve: preallocated disk space that keeps the log writable while the disk is full.
 //!
 //! The space is allocated to the open segment beyond its end, and a small part to the empty file
-//! that becomes the next segment. Unlike the space of a file that is deleted to make room, it does
-//! not become free before it is used, so no other writer can take it. It outlasts the process. On a
-//! copy-on-write file system, an allocation does not guarantee later writes.
+//! that becomes the next segment. The log writes into this space without freeing it first, so no
+//! other program can take it, as it could if a placeholder file were deleted to make room. The
+//! allocation outlasts the process. On a copy-on-write file system, an allocation does not
+//! guarantee later writes.
 //!
 //! The *floor* is the last part of the reserve, which ordinary calls cannot use.
 
@@ -33,7 +34,8 @@ const STEP_BYTES_MIN: u64 = 1 << 16;
 /// How much of the reserve remains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReserveState {
-    /// Ordinary calls have used up their share. Only calls that revoke access succeed.
+    /// Ordinary calls have used all of the reserve that they may use. Only calls that revoke access
+    /// succeed.
     UsedUp,
     /// The disk has no room to refill the part of the reserve that the log has used. Ordinary
     /// changes are refused.
@@ -54,8 +56,8 @@ pub enum Claim {
     Pruning,
 }
 
-/// Why the log moves on to a new segment. Moving on returns the old segment's reserve to the file
-/// system, where on a full disk another program may take it, so only some reasons justify it then.
+/// Why the log moves on to a new segment. That frees the old segment's reserve, which another
+/// program may then take. On a full disk, the log therefore moves on only for some reasons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     /// The new segment can wait until the disk has room.
@@ -113,7 +115,8 @@ impl Reserve {
         last.held() >= STEP_BYTES_MIN && !self.allows(Reason::Routine, last.folder())
     }
 
-    /// Makes sure that `segment` has room for `bytes`, besides the part that `claim` must leave.
+    /// Makes sure that `segment` has room for `bytes`, besides the part of the reserve that `claim`
+    /// may not use.
     ///
     /// # Errors
     /// If the disk lacks that room.

@@ -298,7 +298,7 @@ fn take_next(folder: &Path, path: &Path) -> io::Result<Option<File>> {
             Ok(Some(file))
         }
         _ => {
-            // The reserve will create a new file in its place.
+            // The file is missing or unusable. `Reserve::prepare_next` will create a new one.
             let _ = std::fs::remove_file(next);
             Ok(None)
         }

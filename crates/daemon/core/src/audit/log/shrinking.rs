@@ -93,7 +93,8 @@ pub fn evicted_form(stored: &[u8]) -> Option<&[u8]> {
     stored.get(..compressed::skippable_length(stored)?)
 }
 
-/// Excludes backups, pruning and the replacement of the log, which all lock its folder.
+/// Locks the log's folder. Backups, pruning and the replacement of the log lock it too, so none of
+/// them runs meanwhile.
 fn lock(log: &Path) -> io::Result<File> {
     let folder = File::open(log)?;
     match folder.try_lock() {

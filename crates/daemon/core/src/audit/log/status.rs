@@ -58,7 +58,8 @@ impl From<&Checkpoint> for LastCheckpoint {
 pub(super) struct SharedStatus {
     clock: Arc<dyn Clock>,
     queue: AtomicUsize,
-    /// Monotonic milliseconds plus one, or 0 if all records are synced.
+    /// When the oldest unsynced record was written, in monotonic milliseconds plus one, or 0 if all
+    /// records are synced.
     unsynced_since: AtomicU64,
     sequence: AtomicU64,
     written: AtomicU64,

@@ -50,7 +50,8 @@ pub(super) struct Witness {
     /// The end of the durable frames.
     #[n(0)]
     pub(super) end: End,
-    /// The first end that was found missing. It is kept until the log is replaced.
+    /// The first value of `end` whose frame was later found missing from the log's folder. It is
+    /// kept until the log is replaced.
     #[n(1)]
     pub(super) lost: Option<End>,
 }
@@ -132,9 +133,9 @@ impl End {
         }
     }
 
-    /// Returns the position up to which the files in the folder `log` still belong to the log that
-    /// has lost this end. The remains of this end's segment belong to it if the segment was only
-    /// shortened, but not if it is damaged or has other content.
+    /// Given that this end is lost, returns the position up to which the folder `log` still has the
+    /// original log. If this end's segment was only shortened, that is where its file now ends. If
+    /// the segment is missing, damaged or has other content, it is the segment's start.
     pub(super) fn fork(&self, log: &Path) -> io::Result<LogPosition> {
         let LogPosition { segment, offset } = self.position;
         let file = match StoredSegment::open(&segment_path(log, segment)) {
@@ -153,8 +154,8 @@ impl End {
         })
     }
 
-    /// Moves any segments of other logs out of the folder `log`, so that the log that replaces this
-    /// end's log does not take over their records and sign them.
+    /// Moves any segments of other logs out of the folder `log`. Otherwise, when this log is
+    /// replaced, the new log would take over their records and sign them.
     pub(super) fn set_foreign_aside(&self, log: &Path) -> io::Result<()> {
         let copy = copy_folder(log, &self.log);
         for (number, path) in segments(log)? {

@@ -44,7 +44,7 @@ pub(super) struct Writer {
     signed: u64,
     /// The end of the bytes that are on the disk.
     pub(super) durable: End,
-    /// The first end of the log that the server wrote and later found missing from the folder.
+    /// Where the log ended when its last written frames were first found missing from the folder.
     lost: Option<End>,
     /// Whether the segment's file was removed, renamed, shortened or replaced, so that readers
     /// would not find data that is appended to it.
@@ -72,7 +72,8 @@ pub(super) struct Written {
 /// Records that are appended in a single write.
 struct Run {
     before: Chain,
-    /// The number of dictionary entries before this run, for a rollback.
+    /// The number of dictionary entries before these records. If the write fails, the dictionary is
+    /// cut back to it.
     known: usize,
     claim: Claim,
     bytes: Vec<u8>,
