@@ -263,7 +263,8 @@ pub async fn open_or_make(
 
 /// Loads `hsm.seal` into an empty key process.
 pub async fn load(client: &Client, folder: &Folder) -> Result<(), DomainError> {
-    // A restore may have replaced the seal, or a kill may have interrupted `replace_seal`.
+    // The backup from before a migration may hold an outdated seal: a restore may have replaced
+    // `hsm.seal`, or the process may have died in `replace_seal` before it removed the backup.
     migration_backup::expire(folder.path());
     let seal = folder
         .read_file(SEAL_FILE, SEAL_BYTES_MAX)?
@@ -404,7 +405,8 @@ pub async fn commit_change(
     Err(DomainError::NotConfirmed)
 }
 
-/// Replaces `hsm.seal`, and removes the backup in the data folder that holds the former seal.
+/// Replaces `hsm.seal`, and removes the backup from before a migration, if there is one, because it
+/// holds the former seal.
 fn replace_seal(folder: &Folder, seal: &[u8]) -> io::Result<()> {
     folder.replace_file(SEAL_FILE, seal)?;
     migration_backup::expire(folder.path());
@@ -514,8 +516,8 @@ async fn rewrap_access_key(
     core.records.commit(changes).await
 }
 
-/// Reads all audit keys at once, because there are at most
-/// [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX).
+/// Rewraps the keys that sign the audit log. They are read without paging, because there are at
+/// most [`AUDIT_KEYS_MAX`](crate::storage::repository::AUDIT_KEYS_MAX).
 async fn rewrap_audit_keys(core: &Arc<Core>, rotation: &mut Rotation) -> Result<(), DomainError> {
     let epoch = rotation.epoch;
     let keys = core.records.readable_audit_keys()?;

@@ -70,7 +70,7 @@ pub enum Cause {
     Contention,
     /// A queue refused the call.
     Backlog,
-    /// The server's state forbids it, so nothing was changed.
+    /// The server's state forbids the call, so nothing was changed.
     Restricted(Restriction),
     /// The account has used its share of a nearly full etcd, so nothing was changed.
     SpaceShare,
@@ -122,8 +122,10 @@ impl Failure {
     }
 }
 
-/// Returns `None` if a read or commit met a damaged record, which the repository has then noted for
-/// the condition `record_damaged`. `None` means unknown, never absent.
+/// Turns the failure of a read or commit that met a damaged record into `None`.
+///
+/// The repository has already noted that record for the health condition `record_damaged`. `None`
+/// means that the result is unknown, never that the record is absent.
 pub fn skip_damage<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match result {
         Err(Failure::Internal(Cause::Unreadable | Cause::Store(StoreError::Damaged))) => Ok(None),

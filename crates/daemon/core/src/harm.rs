@@ -50,8 +50,8 @@ pub enum Urgency {
     OnRequest,
 }
 
-/// One event that an operation can cause. Of an operation's declarations, a webhook receives the
-/// first that it subscribes to and that describes the call.
+/// One event that an operation can cause. An operation may declare several. For each call, a
+/// webhook receives only the first of them that it subscribes to and that applies to the call.
 #[derive(Clone, Copy)]
 pub struct Declaration {
     /// The name of the event. It is public: configurations and receivers match it.
@@ -65,7 +65,7 @@ pub struct Declaration {
     describe: Describe,
 }
 
-/// Returns `None` if the call has not done this harm.
+/// Describes the event that a call has caused, or returns `None` if the call has not caused it.
 pub type Describe = fn(&Subject<'_>) -> Option<Description>;
 
 /// Examines the state that a change will produce, which can take many reads. The search runs once
@@ -141,7 +141,8 @@ impl Declaration {
         self
     }
 
-    /// Returns `None` if `subject` is not this event.
+    /// Describes this event for the audit record in `subject`. Returns `None` if the call has not
+    /// caused the event.
     pub fn describe(&self, subject: &Subject<'_>) -> Option<Description> {
         (self.includes_failures || subject.is_success()).then(|| (self.describe)(subject))?
     }

@@ -21,7 +21,8 @@ pub enum Intent {
     List,
     /// The hold is about to end.
     Resume,
-    /// A server that is not on hold is about to run its deletions again.
+    /// The server is not on hold, but another restriction has kept it from destroying keys. Its
+    /// deletions are about to run again.
     Release,
 }
 
@@ -32,7 +33,7 @@ pub enum Kind {
     PostponedDeletion,
     /// A deletion that keeps its date.
     ScheduledDeletion,
-    /// A deletion that had begun before the backup.
+    /// A deletion that had already begun when the restored backup was made.
     UnfinishedDeletion,
     /// Imported key material that has expired.
     Expiry,

@@ -1,6 +1,6 @@
 //! This server as one of several nodes that share a store. A node serves only while it holds a
-//! lease, and a change returns only when every other node has it or has lost its lease. See
-//! `docs/design/cluster.md`.
+//! lease. A change is reported as done only when every other node has applied it or has lost its
+//! lease. See `docs/design/cluster.md`.
 //!
 //! Terms of this module and its children:
 //!
@@ -124,13 +124,14 @@ pub struct Nodes {
     view: watch::Sender<View>,
     tables: Mutex<BTreeMap<Table, watch::Sender<u64>>>,
     lease: watch::Sender<Lease>,
-    /// The end of `lease` in nanoseconds, which every request reads.
+    /// The end of `lease`, in nanoseconds on the monotonic clock. It is repeated in an atomic
+    /// because every request reads it.
     lease_end: AtomicU64,
-    /// The last confirmation from etcd, or `None` if it failed or the copy has not reached its
-    /// position.
+    /// The last confirmation from etcd. `None` if the last attempt failed, or if the copy has not
+    /// yet applied the commit that etcd reported.
     confirmation: watch::Sender<Option<Confirmation>>,
     peers: watch::Sender<BTreeMap<NodeId, Peer>>,
-    /// The highest index that a caller wants all nodes to have.
+    /// The highest commit index that any caller has waited for all nodes to reach.
     awaited: watch::Sender<u64>,
     /// Each [`Lead`] holds a clone, so the reference count shows whether any exist.
     leads: Arc<()>,
@@ -144,7 +145,7 @@ pub struct Nodes {
     /// Whether this node cannot use the backup target, although another node can.
     lacks_target: AtomicBool,
     has_steady_clock: AtomicBool,
-    /// The settings that last differed between nodes.
+    /// The settings that differed between nodes when they were last compared.
     differences: Mutex<Vec<String>>,
     usage: Mutex<Option<SharedUsage>>,
     problems: Mutex<Problems>,
@@ -152,8 +153,8 @@ pub struct Nodes {
     is_established: AtomicBool,
     /// When etcd last confirmed the copy.
     last_confirmed: Mutex<Option<Instant>>,
-    /// Whether etcd has failed to answer or lost its data, and has neither confirmed nor
-    /// contradicted the copy since.
+    /// Whether etcd is unusable, because it has failed to answer or has lost its data. This stays
+    /// set until etcd confirms the copy or contradicts it.
     is_store_silent: AtomicBool,
     has_store_lost_data: AtomicBool,
     ownership: Mutex<Ownership>,
@@ -162,7 +163,8 @@ pub struct Nodes {
     /// The nodes whose answers this node does not need until etcd is back, because an operator has
     /// run `strongroom node serve-read-only`.
     waived_nodes: Mutex<Option<BTreeSet<NodeId>>>,
-    /// Whether the last check found that etcd's history does not continue the copy.
+    /// Whether the last check found that the commits in etcd do not continue those of the copy, as
+    /// after etcd was restored from a snapshot.
     is_stranded: AtomicBool,
     is_leaving: AtomicBool,
     /// How many guards of [`Nodes::refuse_calls`] exist.
@@ -316,8 +318,8 @@ impl Nodes {
         }))
     }
 
-    /// Takes part in the cluster until [`Nodes::stop`]. `invalidate` sees each change of the copy
-    /// before any other node learns that this node has the change.
+    /// Takes part in the cluster until [`Nodes::stop`]. `invalidate` is called for each change of
+    /// the copy, to clear the caches, before any other node learns that this node has the change.
     pub fn start(self: &Arc<Self>, invalidate: Observer) {
         peers::register(self);
         duplicates::register(self);
@@ -439,8 +441,8 @@ impl Nodes {
     /// Returns permission to make changes, if this node is the leader and holds a lease that etcd
     /// has confirmed.
     pub fn lead(&self) -> Option<Lead> {
-        // Take the reference before the check. An election counts these references, and must see
-        // every `Lead` that may be about to be returned.
+        // Clone `leads` before the check. This node stands for election only while no clone exists,
+        // so the count must already include a `Lead` that is about to be returned.
         let _owner = Some(Arc::clone(&self.leads));
         (self.replica.progress().is_leading && self.is_confirmed()).then_some(Lead { _owner })
     }
@@ -512,10 +514,11 @@ impl Nodes {
             !own.is_some_and(|own| matches!(own.state, MemberState::Present | MemberState::Absent))
         });
         self.view.send_modify(|view| {
-            // A change waits for a node that lacks it until one lease after `now`. That suffices
-            // only if no reply with the previous position is made after `now`, because a node can
-            // renew its lease from such a reply (see `failsafe.rs`). Replies read the position from
-            // `view`, so the time is read under the view's lock.
+            // Before this node acknowledges the change, it waits for each node that lacks the
+            // change, but at most until one lease after `now`. Such a node can renew its lease from
+            // any reply in which this node reports its previous position (see `failsafe.rs`). So no
+            // such reply may be made after `now`. Replies read the position from `view`, and the
+            // time is therefore read under the view's lock.
             let now = self.now();
             view.advance(applied, now);
             if let Some(roster) = roster {

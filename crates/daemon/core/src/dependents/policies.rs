@@ -40,9 +40,9 @@ pub fn extend_to_successor(
     (extended != original).then(|| extended.to_string())
 }
 
-/// Converts a resource policy, as its service shows it, to a form that can be stored again. Returns
-/// `None` if all its statements name only deleted principals: that policy has no effect, and would
-/// be empty without them.
+/// Converts a resource policy, as its service shows it, to a form that can be stored again, by
+/// removing the deleted principals. Returns `None` if that leaves no statement, in which case the
+/// policy had no effect.
 pub fn storable(shown: &str) -> Option<String> {
     let policy = without_deleted_principals(shown.parse().ok()?);
     let statements = policy.get("Statement")?.as_array();
@@ -60,7 +60,7 @@ fn extend(element: &mut Value, former: &KeyName, successor: &KeyName) {
         value => std::slice::from_ref(value),
     };
     let texts = || values.iter().filter_map(Value::as_str);
-    // Substitution keeps wildcards and policy variables in the other parts of an ARN.
+    // Replace only the key ID, to keep wildcards and policy variables in the rest of an ARN.
     let twins = texts().map(|text| text.replace(former.id.as_str(), successor.id.as_str()));
     let mut added = Vec::from_iter(twins.filter(|twin| texts().all(|text| text != twin)));
     let selects = |key: &KeyName| texts().any(|pattern| matches_pattern(pattern, &key.arn()));

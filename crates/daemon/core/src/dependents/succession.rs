@@ -56,8 +56,8 @@ impl Succession {
         records.read(&row(arn, b"to"))
     }
 
-    /// Returns the successor of the key `arn`, that key's successor, and so on, as far as the
-    /// permissions have been copied.
+    /// Returns the successor of the key `arn`, that key's successor, and so on. The list ends
+    /// before the first successor to which the permissions have not been copied yet.
     pub fn heirs(records: &Repository, arn: &str) -> Result<Vec<KeyName>, Failure> {
         let (mut heirs, mut arn) = (Vec::new(), arn.to_owned());
         // Each successor is a new key, so the chain has no cycle.

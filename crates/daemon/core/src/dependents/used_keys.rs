@@ -28,7 +28,7 @@ const CACHED_MAX: usize = 16_384;
 /// The most records that are queued in memory while the store accepts no commits.
 const WAITING_MAX: usize = 65_536;
 const RECORDS_PER_COMMIT: usize = 64;
-/// How long a node waits for its leader.
+/// How long a node of a cluster waits for the leader to commit its records.
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// States that a resource has data under a key.
@@ -73,8 +73,8 @@ impl UsedKeyRecord {
         }
     }
 
-    /// Queues this record for [`flush`], unless the queue is full. Returns false if it is already
-    /// stored or queued.
+    /// Queues this record for [`flush`]. Returns false if it is already stored or queued. If the
+    /// queue is full, it returns true without queuing the record.
     pub fn enqueue(&self, core: &Core) -> bool {
         let state = core.extensions.get::<UsedKeys>();
         let revision = core.records.revision(REMOVALS);

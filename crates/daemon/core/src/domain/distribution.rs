@@ -61,7 +61,7 @@ pub async fn load(key_process: &KeyProcess, folder: &Folder) -> Result<SealVersi
     Ok(version(&seal))
 }
 
-/// Installs the seal that the cluster requires, unless this node has it.
+/// Installs the seal that the cluster requires, unless this node already uses it.
 pub async fn install(core: &Core, nodes: &Nodes, folder: &Folder) -> Result<(), DomainError> {
     let Some(required) = nodes.missing_seal() else {
         return Ok(());
@@ -107,8 +107,8 @@ pub(super) async fn commit(
              {cause}; start it, or use `strongroom node remove`"
         ))
     };
-    // This change may have been derived from an outdated seal, if an earlier change was not
-    // installed here yet. Catch up, and then compare the versions.
+    // If an earlier change was not installed here yet, `change` was derived from an outdated seal.
+    // To detect that, catch up, and then check that `change` is newer than the installed seal.
     let is_current = nodes.catch_up(nodes.index()).await;
     let installed = core.key_process.call(&GetStatus {}).await?.seal_version;
     if !is_current || installed >= change.version {

@@ -1,7 +1,7 @@
 //! The backup that the server writes to its data folder before it migrates the store.
 //!
-//! The backup contains a copy of `hsm.seal`, so a slot that was removed later would still open it.
-//! It is therefore kept only while `hsm.seal` is unchanged.
+//! The backup contains a copy of `hsm.seal`, so an unseal secret (a *slot*) that was removed later
+//! would still open it. The backup is therefore kept only while `hsm.seal` is unchanged.
 
 use std::fs::{self, File};
 use std::io;
@@ -19,8 +19,8 @@ pub const FILE: &str = "before-migration.backup";
 /// The file that holds the SHA-256 digest of the `hsm.seal` in the backup.
 const DIGEST_FILE: &str = "before-migration.seal-digest";
 
-/// Writes the backup with `write_content`. It replaces the backup of an earlier attempt, because
-/// the earlier program may have changed the store since.
+/// Writes the backup into the folder `data` with `write_content`. It replaces the backup of an
+/// earlier attempt to migrate, because the previous release may have changed the store since.
 pub fn write(
     data: &Path,
     write_content: impl FnOnce(&mut File) -> io::Result<()>,
@@ -45,8 +45,8 @@ pub fn remove_if_outdated(data: &Path) -> io::Result<bool> {
     Ok(is_current)
 }
 
-/// Like [`remove_if_outdated`], for a caller whose own work must go on after a failure. The
-/// migration's background job tries again, and reports a failure that lasts.
+/// Like [`remove_if_outdated`], but only logs a failure, so that `hsm.seal` can still be loaded or
+/// replaced. The migration's background job tries again, and reports a failure that lasts.
 pub(super) fn expire(data: &Path) {
     if let Err(error) = remove_if_outdated(data) {
         tracing::warn!(%error, file = FILE, "cannot remove an outdated backup");
@@ -55,7 +55,8 @@ pub(super) fn expire(data: &Path) {
 
 /// Removes the backup and its digest, and also the draft of a backup that is not complete.
 pub fn remove(data: &Path) -> io::Result<()> {
-    // The draft goes before the backup, because a concurrent `write` renames it to the backup.
+    // Remove the draft first. Otherwise a concurrent `write` could rename it to the backup after
+    // the backup was removed.
     let draft = format!("{FILE}{DRAFT_SUFFIX}");
     for name in [DIGEST_FILE, &draft, FILE] {
         if data.join(name).exists() {

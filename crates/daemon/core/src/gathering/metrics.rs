@@ -55,7 +55,7 @@ struct Part {
 }
 
 impl Part {
-    /// Merges two parts of at most `limit` series.
+    /// Merges `other` into this page, and keeps only the first `limit` series.
     fn merge(&mut self, other: Self, limit: usize) {
         for (place, record) in other.series {
             let last = record.last;
@@ -70,7 +70,7 @@ impl Part {
 }
 
 impl List {
-    /// Returns the part that this node has measured.
+    /// Returns the requested page of the series that this node has measured.
     async fn own(&self, core: &Core) -> Result<Part, Failure> {
         let _reading = core.measurements.reading(&self.account).await;
         let mut all = self.stored(core.local_records()).await?;

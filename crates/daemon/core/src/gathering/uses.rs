@@ -19,7 +19,7 @@ struct KeyUse(#[n(0)] KeyName);
 
 impl Message for KeyUse {
     const KIND: &'static str = "key-use";
-    /// At most one use.
+    /// The node's last use of the key, as a list of at most one. `None` if it cannot be read.
     type Reply = Option<Vec<KeyUsageRecord>>;
 }
 
@@ -28,7 +28,8 @@ struct AccessKey(#[n(0)] String);
 
 impl Message for AccessKey {
     const KIND: &'static str = "access-key-use";
-    /// At most one use.
+    /// The node's last use of the access key, as a list of at most one. `None` if it cannot be
+    /// read.
     type Reply = Option<Vec<CredentialUsageRecord>>;
 }
 

@@ -41,7 +41,7 @@ pub fn by_policy(subject: &Subject<'_>, former: Option<&str>) -> Option<String> 
     sentence("A policy", &outsiders)
 }
 
-/// As [`by_policy`], for a grant to `grantee`.
+/// Describes `grantee`, who receives a grant, if it is an outsider.
 pub fn by_grant(subject: &Subject<'_>, grantee: &str) -> Option<String> {
     let grantee = Principal::parse("AWS", grantee)?;
     let outsider = outsider(subject.core, subject.owner(), &grantee);
@@ -65,7 +65,8 @@ pub fn is_wider(subject: &Subject<'_>, former: &str) -> bool {
         || !unmatched(Effect::Deny, former, new, owner).is_empty()
 }
 
-/// Parses a policy, and gives each of its principals one spelling: the ARN.
+/// Parses a policy, and replaces the unique IDs of its principals with their ARNs where possible,
+/// so that a stored policy can be compared with a submitted one.
 pub(super) fn shown(subject: &Subject<'_>, text: &str) -> Option<Policy> {
     let grammar = match subject.record.service.as_str() {
         "iam" => Grammar::Trust,
@@ -115,9 +116,9 @@ fn new_outsiders(
         if conditions.iter().any(|one| confines_to(owner, one)) {
             continue;
         }
-        // A service principal can act for other accounts, unless a condition names the source.
-        // Trust policies, which have no Resource, are exempt: a service assumes a role only for a
-        // caller who may pass that role.
+        // A service principal can act for other accounts, unless a condition limits
+        // `aws:SourceAccount` or `aws:SourceArn` to the owner. Trust policies, which have no
+        // Resource, are exempt: a service assumes a role only for a caller who may pass that role.
         if statement.resources.is_some() && !conditions.iter().any(|one| has_source(owner, one)) {
             let services = named.iter().filter_map(|one| service(one));
             outsiders.extend(services.map(|name| format!("other accounts through {name}")));
@@ -175,8 +176,11 @@ fn is_provider(principal: &Principal) -> bool {
     matches!(principal, Principal::Federated(_))
 }
 
-/// Returns the name of an AWS service principal, which can act for any account. Strongroom's disk
-/// service cannot, and its name has another domain.
+/// Returns the name of `principal` if it is an AWS service principal, which can act for any
+/// account.
+///
+/// Strongroom's disk service cannot do that. Its name does not end in `.amazonaws.com`, so it gives
+/// `None`.
 fn service(principal: &Principal) -> Option<&str> {
     match principal {
         Principal::Service(name) if name.ends_with(".amazonaws.com") => Some(name),

@@ -29,7 +29,8 @@ pub fn sentence(
         ("has lost or narrowed an Allow", lost),
     ];
     let changes = changes.iter().filter(|(_, parts)| !parts.is_empty());
-    // The caller's account also receives the event, and may not see the owner's policy.
+    // The event also goes to the caller's account. Another account must not see the owner's policy,
+    // so the details are given only if the caller's account is the owner.
     let changes =
         Vec::from_iter(
             changes.map(|(change, parts)| match subject.record.account == owner {

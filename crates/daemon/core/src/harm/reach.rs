@@ -27,7 +27,7 @@ pub const ANYBODY: &str = "#anybody";
 /// The cost of one policy decision in a [`Budget`], whose unit is a cheap step such as the
 /// comparison of two names.
 const DECISION_COST: usize = 64;
-/// The most decisions for one change.
+/// The most policy decisions that are made to analyze one change.
 const DECISIONS_MAX: usize = 1_000_000;
 /// The number of decisions after which the search yields to other calls.
 const DECISIONS_AT_ONCE: usize = 512;
@@ -64,7 +64,7 @@ pub struct Principal {
 pub enum Kind {
     User,
     Role,
-    /// Any user: a member of a group, or a holder of a policy.
+    /// A placeholder for any user, such as an unspecified member of a group or holder of a policy.
     AnyUser,
 }
 
@@ -200,9 +200,9 @@ impl Principal {
         identity.any(|named| named.policy.could_allow(action))
     }
 
-    /// Returns whether `request` can now be allowed for some values of the condition keys for which
-    /// it was denied before. `former` is the principal and the request before the change, or `None`
-    /// if there was no earlier form.
+    /// Returns whether a change allows more: whether, for some values of the unknown condition
+    /// keys, `request` was denied before and is allowed now. `former` is the principal and the
+    /// request before the change. If it is `None`, nothing counts as allowed before.
     pub fn gains(&self, request: &Request<'_>, former: Option<(&Self, &Request<'_>)>) -> bool {
         match former {
             Some((principal, earlier)) => principal.with_case(earlier, |before| {
@@ -305,8 +305,10 @@ impl Principal {
 }
 
 impl Principal {
-    /// Returns the values of `key` if it describes the principal and the caller cannot choose them,
-    /// and otherwise `None`.
+    /// Returns the values of the condition key `key` if it describes the principal, and otherwise
+    /// `None`.
+    ///
+    /// The result is `Undetermined` if the values are unknown, or the caller can choose them.
     fn fixed(&self, key: &str) -> Option<Result<Values<'_>, Undetermined>> {
         if let Some(name) = key.strip_prefix("aws:principaltag/") {
             let tags = self.tags.as_ref().ok_or(Undetermined);

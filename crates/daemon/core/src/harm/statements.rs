@@ -12,8 +12,11 @@ use strongroom_policy::{
 /// A statement, and some of its principals.
 pub(super) type Part<'p> = (&'p Statement, Vec<&'p Principal>);
 
-/// Returns the statements of `policy` with `effect`, each with the principals for which no
-/// statement of `other` covers it.
+/// Returns the statements of `policy` with `effect` that `other` does not fully cover.
+///
+/// A statement is covered for a principal if a statement of `other` with the same effect matches at
+/// least the same requests of that principal. Each result lists only the principals that are not
+/// covered.
 pub(super) fn unmatched<'p>(
     effect: Effect,
     policy: Option<&'p Policy>,

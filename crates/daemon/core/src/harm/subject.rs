@@ -24,8 +24,8 @@ pub struct Subject<'s> {
     /// The server's state before the change. It is set only if the record is about to be committed
     /// together with a change.
     pub core: Option<&'s Core>,
-    /// The change that is about to be committed. Only the users, groups, roles and policies that it
-    /// writes are read.
+    /// The change that is about to be committed. The checks use it only to find the users, groups,
+    /// roles and policies that it writes.
     pub changes: Option<&'s Changes>,
     /// The result of the operation's [`Search`](super::Search).
     pub found: Option<&'s Description>,
@@ -88,7 +88,7 @@ impl Subject<'_> {
             .unwrap_or(self.record.account)
     }
 
-    /// Returns the first resource, a key, as it was before the change.
+    /// Returns the KMS key that is the audit record's first resource, as it was before the change.
     pub fn former_key(&self) -> Option<Arc<Key>> {
         let record = self.record;
         resolve_key(self.core?, record.account, &record.region, self.arn()).ok()?

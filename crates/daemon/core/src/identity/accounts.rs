@@ -429,7 +429,8 @@ fn development_secret(id: &str) -> &str {
     }
 }
 
-/// Imports the secret of a preset access key. Hold [`State::making_token`] until it is stored.
+/// Imports the secret of an access key that was preset on a development server. Hold
+/// [`State::making_token`] until the wrapped secret is stored.
 pub async fn take_secret(
     state: &State,
     account: &AccountId,

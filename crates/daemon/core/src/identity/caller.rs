@@ -23,7 +23,8 @@ use crate::storage::repository::Repository;
 pub struct Caller {
     /// The account.
     pub account: AccountId,
-    /// The ID of the signing access key. Empty for a service on its own socket.
+    /// The ID of the access key that signed the request. Empty for an unsigned request, and for a
+    /// service on its own socket.
     pub access_key_id: String,
     /// The principal's ARN, or for a service, its name.
     pub arn: String,
@@ -280,7 +281,8 @@ impl Caller {
         }
     }
 
-    /// Returns the current record of `known`, if it has changed.
+    /// Returns the current record of the user `known`, or `None` if it is unchanged. Fails if the
+    /// user was deleted.
     fn user_now(
         &self,
         records: &Repository,
@@ -463,8 +465,8 @@ impl Caller {
 
     /// Returns the *origin* of the role sessions that this caller starts, which identifies the
     /// start of their chain. It is the ID of the caller's user, or of the person who signed in. If
-    /// there is neither, it is the access key ID of the first role session in the chain. That also
-    /// applies to older session tokens, which name no user.
+    /// there is neither, or an older session token does not name the user, it is the access key ID
+    /// of the first role session in the chain.
     pub fn origin(&self) -> Option<&str> {
         match &self.identity {
             Identity::User(user) | Identity::FederatedUser(Some(user)) => {

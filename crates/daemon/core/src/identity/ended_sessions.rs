@@ -8,7 +8,8 @@
 //! has a higher mark. Unlike a comparison with a cut-off time, this works even if clocks are wrong.
 //!
 //! A token also names the *right* that each source used to start the next session of the chain,
-//! such as the ID of the role that it assumed. An end can keep the sessions of some rights valid.
+//! such as the ID of the role that it assumed. An *end* is one revocation of a source's sessions.
+//! It can *keep* some rights: the sessions that were started with those rights stay valid.
 
 pub mod earlier;
 mod sources;
@@ -46,10 +47,10 @@ const REVISION_GROUP: &str = "ended sources";
 /// Sets these records apart from the others in their table.
 const NAME_PREFIX: &[u8] = b"sources";
 
-/// The two marks that apply to all sources: the latest, and the highest that was deleted.
+/// The two marks that apply to all sources: the latest, and the highest whose record was deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct MarksRecord {
-    /// The mark of the last end.
+    /// The mark of the most recent end of any source. New sessions carry it.
     #[n(0)]
     latest: Millis,
     /// The highest mark whose record was deleted. A record is deleted when the sessions that began
@@ -62,7 +63,7 @@ pub(crate) struct MarksRecord {
 /// The last end of a source's sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EndedSourceRecord {
-    /// See [`SessionSource::name`].
+    /// The source, by a name that is unique across all accounts ([`SessionSource::name`]).
     #[n(0)]
     name: String,
     /// The mark of this end. It is derived from the time, so that marks keep growing even after an
@@ -75,8 +76,10 @@ pub(crate) struct EndedSourceRecord {
     /// The time by which all ended sessions have expired, so that this record can be deleted.
     #[n(3)]
     expires: Millis,
-    /// The rights whose sessions remain valid, each with the earliest mark that those sessions may
-    /// have.
+    /// The rights that this end keeps.
+    ///
+    /// A session that was started with one of them stays valid if its mark is at least the value
+    /// here. A session with a lower mark was revoked by an earlier end.
     #[n(4)]
     kept: BTreeMap<String, Millis>,
 }
@@ -203,9 +206,9 @@ pub async fn end(state: &State, ends: &[End]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns whether the last end of `source` has ended a session that `source` started with `right`
-/// at the system time `started`. It compares times instead of marks, for reports, which have no
-/// session token.
+/// Returns whether the last end of `source` has revoked a session, which `source` started with
+/// `right` at the system time `started`. Reports call this. They have no session token and thus no
+/// mark, so it compares times instead.
 pub fn was_ended(
     records: &Repository,
     source: Source<'_>,
@@ -266,7 +269,10 @@ pub async fn forget_expired(state: &State) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Remembers that a session was valid, so that its requests read no record until a source ends.
+/// Caches that a session was found valid, so that its requests skip the records of its sources
+/// until the sessions of any source are ended.
+///
+/// It holds the revision of those records plus one, or 0 before the first check.
 #[derive(Default)]
 pub(super) struct Validity(AtomicU64);
 

@@ -49,7 +49,7 @@ pub struct ChunkKey {
 /// The gateway's forwarding sessions and chunk signing keys.
 pub struct Forwards {
     sessions: Cache<String, Arc<Forward>>,
-    /// The newest session of a caller.
+    /// The ID and start time of each caller's newest session, under the key that `named` returns.
     newest: Cache<String, (String, Instant)>,
     uploads: Cache<String, Arc<ChunkKey>>,
 }

@@ -79,7 +79,8 @@ impl Summary {
 }
 
 enum KeySource {
-    /// `Once` limits the warning about an unknown key, which anyone can provoke.
+    /// Fixed keys from a file. `Once` logs the warning about an unknown key only once, because
+    /// anyone can provoke it.
     File(Arc<Vec<Key>>, Once),
     Discovery(Arc<Discovery>),
 }
@@ -155,9 +156,9 @@ impl<'t> Unverified<'t> {
         })
     }
 
-    /// Applies the rules of the Vault port if `audiences` is `Some`. They are then accepted in
-    /// addition to the audiences that the server has for the provider, and a token with several
-    /// audiences needs only one that is accepted.
+    /// Applies the rules of the Vault port if `audiences` is `Some`. Those audiences are then
+    /// accepted in addition to the ones that the server has for the provider. A token with several
+    /// audiences then needs only one that is accepted.
     pub(crate) fn with_vault_audiences(mut self, audiences: Option<&'t [String]>) -> Self {
         self.vault_audiences = audiences;
         self
@@ -226,12 +227,14 @@ impl Providers {
         self.0.iter().filter_map(Provider::discovery)
     }
 
-    /// Returns the discovery of `issuer`, unless it has a key file or is not configured.
+    /// Returns the object that fetches the keys of `issuer`. Returns `None` if that provider has a
+    /// key file or is not configured.
     pub fn discovery(&self, issuer: &str) -> Option<&Arc<Discovery>> {
         self.named(issuer)?.discovery()
     }
 
-    /// Returns the discovery of the token's issuer, if none of its present keys verifies the token.
+    /// Returns the object that fetches the keys of the token's issuer, if none of the keys that it
+    /// has fetched so far verifies the token.
     pub fn discovery_without_key(&self, token: &str) -> Option<&Arc<Discovery>> {
         let Unverified { token, issuer, .. } = Unverified::read(token).ok()?;
         let discovery = self.discovery(&issuer)?;
@@ -348,9 +351,9 @@ impl Providers {
     }
 }
 
-/// Returns the token's client ID, which must be in `known`. If a token has both claims, STS uses
-/// `azp` instead of `aud` (IAM User Guide, "Create an OpenID Connect identity provider in IAM").
-/// Only the Vault port has `further` audiences.
+/// Returns the token's client ID, which must be in `known` or `further`. Only the Vault port has
+/// `further` audiences. If a token has both `azp` and `aud`, STS uses `azp` (IAM User Guide,
+/// "Create an OpenID Connect identity provider in IAM").
 fn audience(
     token: &Token<'_>,
     known: &[String],

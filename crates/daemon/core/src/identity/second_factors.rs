@@ -81,7 +81,8 @@ pub async fn judge(
     device: &MfaDeviceRecord,
     shown: SubmittedCodes<'_>,
 ) -> Result<CodeCheck, Failure> {
-    // A standby can neither consume a right code nor count a wrong one, so it would allow guessing.
+    // A standby is read-only, so it can neither mark a right code as used nor count a wrong one. If
+    // it checked codes, an attacker could guess without limit.
     if state.records.is(Restriction::ReadOnly) {
         return Err(Restriction::ReadOnly.into());
     }

@@ -121,7 +121,8 @@ pub enum AnchorError {
     Store(StoreError),
     /// The acceptance could not be written to the audit log.
     NotAudited,
-    /// The marker that puts the server on hold could not be written.
+    /// The marker file that puts the server on hold after an accepted rollback could not be
+    /// written.
     NotHeld(io::Error),
 }
 
@@ -255,9 +256,9 @@ impl StoreAnchor {
     /// Attaches the store to its anchor if they match. Otherwise nothing is changed.
     pub async fn attach(&self, client: &Client) -> Result<(), AnchorError> {
         match self.compare_and_attach(client).await {
-            // A large store is first compared by a saved list of its rows' hashes, and its rows
-            // have now turned out to differ from that list. One retry is enough, because the rows
-            // themselves were read in finding that out.
+            // To save time, the root hash of a large store is first computed from a saved list of
+            // its rows' hashes. This error means that the rows have turned out to differ from that
+            // list. One retry is enough, because the engine has now read the rows themselves.
             Err(AnchorError::Store(StoreError::Unanchored)) => {
                 self.compare_and_attach(client).await
             }
@@ -276,8 +277,11 @@ impl StoreAnchor {
         }
     }
 
-    /// Lets the key process use the keys of a standby. A standby has no anchor file, so the
-    /// statement in its store is presented in place of that file. Call it only if the journal
+    /// Lets the key process of a standby use its keys, which it does only after a successful
+    /// comparison with an anchor.
+    ///
+    /// A standby has no anchor file, so the statement in its store is presented in place of that
+    /// file. This proves nothing about a rollback, so call it only if the main site's journal
     /// vouches for the store.
     pub async fn present_replayed(&self, client: &Client) -> Result<(), AnchorError> {
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;

@@ -1,5 +1,5 @@
-//! The client for one socket of the key process. Calls that the runtime's tasks make before the
-//! sending task next runs are sent in one message, and a message with several replies wakes the
+//! The client for one socket of the key process. Calls are batched: all that are queued before the
+//! sending task next runs go out in one message. Likewise, a message with several replies wakes the
 //! service only once.
 
 use std::fmt;
@@ -31,7 +31,7 @@ use crate::threads::scope::{self, Wait};
 /// The slowest command takes seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Session 0 is the KMS service.
+/// The session number in the frame of each request. 0 stands for the KMS service.
 const SERVICE_SESSION: u32 = 0;
 
 /// Why a call has no reply.

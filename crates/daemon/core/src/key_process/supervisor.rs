@@ -216,9 +216,11 @@ impl Program {
         affinity::unpinned(|| command.spawn())
     }
 
-    /// Starts a key process that communicates only through `sockets` sockets, at most
-    /// [`CHANNELS_MAX`]. The first is its standard input, and the others are passed over that one.
-    /// It inherits only standard error, and exits when our end of a socket closes.
+    /// Starts a key process that communicates only through sockets.
+    ///
+    /// `sockets` is their number, limited to [`CHANNELS_MAX`]. The first socket is the process's
+    /// standard input, and the others are passed over it. The process inherits only standard error,
+    /// and exits when our end of a socket closes.
     pub fn start(&self, sockets: usize) -> Result<Started, StartError> {
         let others = (1..sockets.min(CHANNELS_MAX)).map(|_| pair());
         let others = others.collect::<io::Result<Vec<_>>>()?;

@@ -2,7 +2,7 @@
 //! material of a new key, and the id and secret of a new access key.
 //!
 //! Callers choose a key's id and material with special tags. In production, those tags have no
-//! special meaning, and an id is chosen only when a key is replaced.
+//! special meaning. There, only the server chooses an id, for the successor of a replaced key.
 
 mod derived;
 mod private_keys;

@@ -184,9 +184,9 @@ pub async fn delete(
     let record = without(state, key, |one| one.id == *id).await?;
     let changes = (state.records).change_key(Changes::default(), key, &record)?;
     match key.record.has_all_material() {
-        // The key had all its material, so any record of an expiry is stale: an earlier release
-        // reimports material without removing that record. Remove it, so that this deletion is not
-        // reported as an expiry.
+        // The key had all its material, so a stored record that says its material has expired is
+        // stale. An earlier release leaves that record behind when it reimports material. Remove
+        // it, so that this deletion is not reported as an expiry.
         true => state.records.remove_expiry(changes, &record).map(Some),
         false => Ok(Some(changes)),
     }
@@ -263,7 +263,8 @@ pub(crate) fn settle_pending(related: &mut [KeyRecord]) {
         .for_each(|material| material.role = role);
 }
 
-/// Updates the index of material owners if `record` adds or removes the material `id`.
+/// Adds or removes the entry for the material `id` in the index that maps materials to their keys,
+/// if `record`, the new record of `key`, adds or removes that material.
 fn owned(changes: Changes, key: &Key, record: &KeyRecord, id: &MaterialId) -> Changes {
     let was = key.material(id).is_some();
     let is = record.materials.iter().any(|one| one.id == *id);

@@ -211,7 +211,8 @@ impl MaterialRecord {
     }
 }
 
-/// Adds to `changes` the audit record of an operation that the service performs on `key` by itself.
+/// Adds to `changes` the audit record of an operation that the server performs on `key` without a
+/// caller, such as a rotation or the deletion of expired material.
 pub(crate) fn with_service_event(
     state: &State,
     changes: Changes,

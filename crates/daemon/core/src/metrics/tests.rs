@@ -52,7 +52,7 @@ fn every_failure_has_a_result() {
 
 #[test]
 fn a_duration_is_counted_in_the_first_bucket_that_holds_it() {
-    // In nanoseconds, and the upper bound of the bucket in seconds.
+    // Each case is a duration in nanoseconds, and the upper bound of its bucket in seconds.
     let cases = [
         (0, 5e-5),
         (50_000, 5e-5),

@@ -19,7 +19,7 @@ const PURPOSE: &[u8] = b"strongroom node address v1";
 pub(super) async fn run(nodes: Arc<Nodes>) {
     let mut is_published = false;
     loop {
-        // The task that renews the lease reports failures of etcd.
+        // Failures of etcd are ignored here, because the task that renews the lease reports them.
         if nodes.was_confirmed_lately() {
             is_published = is_published || nodes.publish_address().await == Ok(true);
             let _failed = nodes.look_up_addresses().await;

@@ -28,8 +28,11 @@ impl Nodes {
         is_outvoted(self.env.clock.now(), others.iter().map(|(_, time)| *time))
     }
 
-    /// Notes whether this node's clock agrees with domain time. If two nodes' clocks disagree and
-    /// there is no majority, this decides which node should not lead.
+    /// Notes whether this node's system clock agrees with *domain time*, the clock that is kept in
+    /// the store.
+    ///
+    /// If two nodes' clocks disagree and there is no majority, the node whose clock also disagrees
+    /// with domain time should not lead.
     pub fn set_has_steady_clock(&self, is_steady: bool) {
         self.has_steady_clock.store(is_steady, Ordering::Relaxed);
     }

@@ -1,6 +1,6 @@
-//! Refuses calls while a node delivers the rest of its audit log before its removal, because no
-//! trail would receive the events of further calls. The node keeps its lease, which the delivery
-//! needs.
+//! Refuses calls while a node that is being removed delivers the rest of its audit log. The events
+//! of further calls would never reach a `CloudTrail` trail. The node keeps its lease, because the
+//! delivery needs it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -10,7 +10,8 @@ use tokio::time::{sleep, timeout};
 
 use super::Nodes;
 
-/// The time for an accepted call to pass authentication, after which it counts as running.
+/// How long an accepted call may need to pass authentication. Only then is it counted as running,
+/// so `wait_for_running_calls` waits this long before it looks at the count.
 const START_TIME: Duration = Duration::from_secs(1);
 const RUNNING_CALLS_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -44,8 +44,8 @@ pub(super) struct Instances {
     accepted: BTreeMap<NodeId, (Instance, Instant)>,
     /// When a second process of a node was last noticed.
     duplicated: BTreeMap<NodeId, Instant>,
-    /// Whether this process has probed the node's address in the roster for another process of this
-    /// node.
+    /// Whether this process has made its first attempt to find another process of this node, at the
+    /// address that the roster has for the node.
     has_sought_original: bool,
 }
 
@@ -86,9 +86,9 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
         let probe = Probe { instance, is_owner };
         let roster = nodes.roster();
         let own = roster.member(nodes.id()).filter(|own| own.has_joined());
-        // If the cluster has only this node and its address has changed, the owner probes the
-        // former address. A process that still runs there without etcd has no other node from which
-        // to learn that it was replaced.
+        // In a cluster of one node, a replaced process that still runs without etcd has no other
+        // node from which to learn that it was replaced. So if the node's address has changed, the
+        // owner probes the former address.
         let former = recorded
             .as_ref()
             .filter(|own| own.address != nodes.options.address && roster.joined().count() == 1);

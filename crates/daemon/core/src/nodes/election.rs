@@ -1,5 +1,5 @@
-//! Decides when this node tries to become the leader. Clocks only time the attempt: the order of
-//! the commits in etcd decides who leads.
+//! Decides when this node tries to become the leader. Clocks decide only when it tries: the order
+//! of the commits in etcd decides who leads.
 //!
 //! The leader shows that it is alive by regularly changing a value in etcd, its *pulse*.
 
@@ -20,12 +20,12 @@ const PULSE_SILENCE_MAX: Duration = Duration::from_secs(2);
 const PULSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a leader that stepped down leaves the election to the others.
 const ABSTENTION: Duration = Duration::from_secs(3);
-/// The least time before a leader with an impairment, such as a full disk, steps down again. If no
-/// other node took over the last time, this node leads again, and keeps leading for the rest of
-/// this time. See [`Nodes::impairment`].
+/// The least time between two attempts of a leader to step down because of an impairment, such as a
+/// full disk. If no other node takes over after an attempt, this node becomes the leader again, and
+/// stays it for the rest of this time. See [`Nodes::impairment`].
 const IMPAIRED_TERM: Duration = Duration::from_secs(30);
-/// How long this node waits before it ends its lease and its term because most other nodes disagree
-/// with its clock. That can happen briefly while an operator corrects one node after another.
+/// How long most other nodes may disagree with this node's clock before it ends its lease and stops
+/// leading. They can disagree briefly while an operator corrects one node after another.
 const WRONG_CLOCK_GRACE: Duration = Duration::from_secs(2);
 
 const NO_LEADER: &str = "no node has taken the lead; see `strongroom status --all`";
@@ -80,8 +80,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
             && (impairment != Some(NO_TARGET)
                 || !is_recent(vacancy.or(Some(now)), nodes.scaled(ABSTENTION)))
         {
-            // This node may be unreached only because the other nodes are down. Start
-            // `IMPAIRED_TERM` now, so that it does not immediately step down in their favour.
+            // No other node reaches this one, but perhaps only because they are down. Start
+            // `IMPAIRED_TERM` now, so that this node does not step down as soon as it leads.
             if impairment == Some(UNREACHED) {
                 last_offer = Some(now);
             }

@@ -78,8 +78,8 @@ impl Nodes {
         }
     }
 
-    /// Renews the lease, counting from the oldest of the other nodes' last answers. The error says
-    /// what prevents that.
+    /// Renews the lease from the other nodes' answers. The lease counts from the time of the last
+    /// answer of the node that has been silent longest. The error says what prevents a renewal.
     fn renew_from_peers(&self) -> Result<(), String> {
         // The lock is held until the lease is renewed, so that a renewal that relies on
         // `serve_read_only` cannot take effect after `end_read_only` has ended the lease.
@@ -123,8 +123,8 @@ impl Nodes {
                 silent.push(member.name.as_str());
             }
         }
-        // Changes wait only for nodes that the roster marks as present, so in any other state this
-        // node could miss an acknowledged change.
+        // A leader waits only for the nodes that the roster marks as present before it acknowledges
+        // a change. In any other state, this node could therefore miss an acknowledged change.
         if own.state != MemberState::Present && waived_nodes.is_none() {
             return Err(format!(
                 "this node was stopped or absent when etcd failed; repair etcd, or {OVERRIDE}"

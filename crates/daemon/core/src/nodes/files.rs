@@ -18,7 +18,7 @@ use super::link::{LinkKey, LinkKeys};
 pub const NODE_FILE: &str = "node.json";
 /// The node's sealed link key.
 const KEY_FILE: &str = "node.key";
-/// Holds a [`Standing`] other than that of a member.
+/// The file that holds the node's [`Standing`]. It does not exist for an ordinary member.
 const STANDING_FILE: &str = "node.standing";
 /// Holds the longest lease that another node may have, in milliseconds.
 const LEASE_FILE: &str = "node.lease";
@@ -178,8 +178,8 @@ impl Invitation {
     }
 }
 
-/// Returns the longest lease of the other nodes, as saved in the data folder `folder`. They may go
-/// on serving for that long after this folder has left their cluster.
+/// Returns the longest lease duration of the other nodes, as saved in the data folder `folder`.
+/// Those nodes may go on serving for that long after this node has left their cluster.
 pub fn read_other_lease(folder: &Path) -> io::Result<Duration> {
     let Some(bytes) = read_file(&folder.join(LEASE_FILE), FILE_BYTES_MAX)? else {
         return Ok(Duration::ZERO);

@@ -26,9 +26,8 @@ const WAITING_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long to wait for the copy to apply the commit that a confirmation reported.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long the node reports that records in etcd were altered. The report must outlast the
-/// alteration, because the leader restores the records before any monitoring would scrape the
-/// metrics.
+/// How long the node keeps reporting that something other than a node has altered records in etcd.
+/// The leader restores them so quickly that monitoring would otherwise miss the alteration.
 const ALTERED_NOTICE: Duration = Duration::from_secs(60 * 60);
 
 const ALTERED: &str = "records in etcd were changed by something other than a node; find out who \
@@ -39,8 +38,8 @@ const ALTERED: &str = "records in etcd were changed by something other than a no
 pub struct Lease {
     /// When it ends, on the monotonic clock.
     pub until: Instant,
-    /// The lease is valid for any reader that has all commits up to this index, as the local copy
-    /// does.
+    /// The commit that a reader of the store must have applied in order to rely on this lease, by
+    /// its index. This node's copy of the store has already applied it.
     pub(crate) index: u64,
 }
 
@@ -111,7 +110,8 @@ impl Nodes {
                 self.create_cluster().await?;
                 return Err(Problem::transient("the cluster is being created"));
             }
-            // The server that moved the store may already be making changes.
+            // The store was moved out of this prefix in etcd. The server that moved it may already
+            // be making changes that this node cannot see, so the lease ends at once.
             Ok(Err(Fault::Moved)) => {
                 self.set_store_silent(false);
                 self.end_lease();

@@ -1,5 +1,7 @@
-//! The node link: HTTP/2 over mutually authenticated TLS. A message is a POST to `/KIND`. If a
-//! message gets no reply, the sender always learns whether it may have been delivered.
+//! The node link: HTTP/2 over mutually authenticated TLS.
+//!
+//! A message is a POST to `/KIND`, where `KIND` names its type. If a message gets no reply, the
+//! sender always learns whether it may have been delivered.
 
 mod tls;
 
@@ -33,7 +35,8 @@ pub(super) const INSTANCE_HEADER: &str = "strongroom-instance";
 /// The largest message or reply.
 const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// A connection is closed when a ping stays unanswered, which fails the messages on it.
+/// How often a connection is pinged. It is closed when a ping stays unanswered for `PING_TIMEOUT`,
+/// which fails the messages on it.
 pub(super) const PING_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(3);
 

@@ -23,7 +23,8 @@ const CACHE_GROUP: &str = "ended sessions";
 pub(in crate::identity) const SIGN_IN_PREFIX: &str = "sso/";
 const ORIGINS_PER_COMMIT: usize = 128;
 
-/// Marks an origin whose sessions have ended. It has no time, and so is never deleted.
+/// Marks an origin whose sessions have ended. It does not record when that happened, and so is
+/// never deleted.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct EndedSessionsRecord {}
 
@@ -73,7 +74,8 @@ pub fn has_origin_ended(records: &Repository, origin: &str) -> Result<bool, Fail
     Ok(is_marked(records, origin)? && records.user_with_id(origin)?.is_none())
 }
 
-/// See [`crate::identity::Caller::origin`].
+/// Returns the origin of `session`: the user or person who started its chain of roles, or else the
+/// access key ID of the chain's first session. See [`crate::identity::Caller::origin`].
 pub(in crate::identity) fn origin(session: &SessionRecord) -> Option<&str> {
     let is_assumed = matches!(session.of, SessionOf::Role(_))
         && session.provider.is_none()

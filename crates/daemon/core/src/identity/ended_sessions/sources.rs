@@ -82,13 +82,14 @@ impl Source<'_> {
     }
 }
 
-/// Returns the sources of a session that is about to start, or `None` if the store cannot end
-/// sessions by source. `web_identity` starts the session if it is given, and otherwise `caller`
-/// does. `role` is the role that is assumed.
+/// Returns the sources of a session that is about to start, or `None` if the stored version is too
+/// old to end sessions by source. The session is started by `web_identity` if that is given, and
+/// otherwise by `caller`. `role` is the role that is assumed.
 ///
-/// INVARIANT: the call is authorized again after this function returns. A source gets its mark (see
-/// the parent module) only after the change that revokes its right. If the new session already
-/// carries that mark, and so would escape the revocation, the second authorization refuses it.
+/// INVARIANT: the call is authorized again after this function returns. A revocation first removes
+/// the source's right, and then gives the source a new mark, which ends all sessions with lower
+/// marks. If this function has read that new mark, the session would escape the end. But the right
+/// is then already gone, so the second authorization refuses the call.
 pub fn sources_for(
     records: &Repository,
     caller: &Caller,
@@ -113,9 +114,9 @@ pub fn sources_for(
     } else {
         match &caller.session {
             Some(parent) => {
-                // INVARIANT: the new session must not carry the mark with which its parent was
-                // ended, or it would outlive that end. The caches may not show the end yet, so the
-                // parent is checked against the store, after `mark` was read.
+                // INVARIANT: no session may start from a parent session that has ended. It would
+                // carry the mark of that end, and so stay valid. The caches may not show the end
+                // yet, so the parent is checked against the store, after `mark` was read.
                 let inherited = of(&parent.record);
                 if have_ended(records, &inherited)? {
                     return Err(refuse(QueryException::AccessDenied));

@@ -24,8 +24,8 @@ pub use strongroom_aws::strongroom::sign_in::Metadata;
 
 /// The default time between two refreshes.
 pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
-/// Unauthenticated callers can cause no round for this long after one of them has caused a round,
-/// or after a round has failed.
+/// How long unauthenticated callers cannot request a round. The pause begins when one of them has
+/// requested a round, and when a round has failed.
 const REQUEST_PAUSE: Duration = Duration::from_secs(10);
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// The most requests that wait for a round. Further requests do not wait, so that a slow provider
@@ -116,7 +116,8 @@ impl Discovery {
         is_requested
     }
 
-    /// Waits for a refresh without the rate limit, for a token that the provider itself has sent.
+    /// Requests a refresh regardless of the rate limit, and waits for it. Single sign-on uses this
+    /// for a token that came from the provider itself, and not from a client.
     pub async fn refresh(&self) {
         self.request();
         self.wait_for_requested().await;
@@ -157,8 +158,10 @@ impl Discovery {
         self.request();
     }
 
-    /// Replaces the keys with those of `predecessor`, and requests a round. Without a predecessor
-    /// no keys are left, so tokens wait for that round.
+    /// Replaces the keys with those of `predecessor`, and requests a round.
+    ///
+    /// The predecessor is the same provider as this server had it before its promotion from a
+    /// standby. Without one, no keys are left, so tokens wait for that round.
     pub(crate) fn reset(&self, predecessor: Option<&Self>) {
         self.keys
             .rcu(|_| predecessor.map(Self::keys).unwrap_or_default());
@@ -188,7 +191,7 @@ impl Discovery {
         });
     }
 
-    /// Returns the health condition, if the last round or review failed.
+    /// Returns the health condition, if the last round or the last Kubernetes token review failed.
     pub fn finding(&self) -> Option<Finding> {
         let Some(fault) = self.rounds.borrow().fault.clone() else {
             return self.review_finding();

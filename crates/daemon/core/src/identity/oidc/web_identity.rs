@@ -119,8 +119,11 @@ impl WebIdentity {
         })
     }
 
-    /// Returns how audit records name the person, unless the session's name already does. The
-    /// client can choose any session name, so that name alone does not identify the person.
+    /// Returns `HOST:PERSON`, by which audit records name the person.
+    ///
+    /// Returns `None` if no claim names a person, or if `session_name` is the name that derives
+    /// from that claim. The client can choose any session name, so that name alone does not
+    /// identify the person.
     pub fn person_behind(&self, session_name: &str) -> Option<String> {
         let person = self.person()?;
         (strongroom_audit::cloudtrail::session_name(person) != session_name)
@@ -167,9 +170,9 @@ impl WebIdentity {
             .claims
             .iter()
             .filter(|(claim, _)| folded(claim) == name);
-        // A token can state that a claim's value is kept elsewhere. The value is then undetermined,
-        // unless the token also has that very claim, and no other spelling of it. Neither a null
-        // nor another spelling may stand in for the real value.
+        // A token can state that a claim's value is kept outside the token. The value is then
+        // undetermined, with one exception: the token also has a claim of exactly that name, that
+        // claim is not null, and no other claim's name differs from it only in case.
         let is_inline = |withheld: &str| {
             named.clone().count() == 1
                 && claim(&self.claims, withheld).is_some_and(|value| *value != Json::Null)

@@ -33,7 +33,8 @@ impl AnchorFile {
         }
     }
 
-    /// Creates the anchor of a new domain. It may replace an anchor that never had a commit.
+    /// Creates the anchor of a new domain. It may replace the anchor of a store that never had a
+    /// commit.
     ///
     /// # Errors
     /// I/O errors, and the errors of [`AnchorFile::check_free`].

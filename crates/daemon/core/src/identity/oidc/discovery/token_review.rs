@@ -42,7 +42,8 @@ pub(super) struct Reviews {
     permits: Semaphore,
     /// Why the last review failed.
     fault: ArcSwapOption<String>,
-    /// Whether the configuration relies on reviews. Otherwise only a login asks for one.
+    /// Whether the configuration relies on reviews. If so, every refresh of the keys also tries
+    /// one. Otherwise a refresh does that only after a review has failed.
     are_required: AtomicBool,
 }
 

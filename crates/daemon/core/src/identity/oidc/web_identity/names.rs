@@ -64,8 +64,8 @@ pub(super) fn check(claims: &Claims) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Returns each spelling of the folded `name` whose value is outside the token, as in Entra ID for
-/// too many groups.
+/// Returns the claims that the token declares to have their values elsewhere, and whose names in
+/// lowercase equal `name`. Entra ID does that with `groups` if a user has too many groups.
 pub(super) fn withheld<'c>(claims: &'c Claims, name: &str) -> impl Iterator<Item = &'c str> {
     let has_groups = claim(claims, "hasgroups").is_some_and(|has| *has != Json::Bool(false));
     member_names(claim(claims, "_claim_names"))

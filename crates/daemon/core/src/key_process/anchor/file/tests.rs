@@ -99,9 +99,9 @@ fn an_anchor_in_use_is_not_replaced() {
     assert_eq!(ages(&path), [Some((0, 0)), Some((0, 1))]);
 }
 
-/// Such a slot is damaged, or belongs to another domain. If it were kept, every statement would
-/// overwrite the previous statement in the other slot, and a torn write would leave no valid
-/// statement.
+/// A slot that claims to be newer than the statement being published is damaged, or belongs to
+/// another domain. If it were kept, every statement would overwrite the previous statement in the
+/// other slot, and a torn write would leave no valid statement.
 #[test]
 fn a_slot_that_claims_to_be_newer_than_what_is_published_goes_first() {
     let folder = tempfile::tempdir().unwrap();
