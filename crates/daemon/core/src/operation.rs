@@ -209,7 +209,8 @@ pub enum Answer {
     KeyAsTyped,
     /// `arn`: the ARN of the resource.
     Arn,
-    /// The value that the handler noted before its commit.
+    /// The response elements that the handler has added to the call's audit record before its
+    /// commit.
     Noted,
 }
 

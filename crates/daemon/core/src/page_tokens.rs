@@ -10,9 +10,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use strongroom_crypto::digest::sha256;
 
-/// The first byte of the tokens of [`issue_bytes`]. Code that reads another token format may check
-/// only the first byte or the text encoding. This byte makes that code refuse these tokens, instead
-/// of returning a wrong page.
+/// The first byte of the tokens of [`issue_bytes`].
+///
+/// A client may pass such a token to a list that uses another token format, and that checks only
+/// the first byte or the text encoding. This byte makes that list refuse the token, instead of
+/// returning a wrong page.
 const BINARY: &[u8] = &[0xfe];
 
 /// Returns the token that continues the list identified by `list` after `position`.

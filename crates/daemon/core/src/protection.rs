@@ -1,8 +1,8 @@
 //! Protected keys and HSM clusters, whose destruction needs the signatures of several approvers
 //! (docs/design/protected-keys.md).
 //!
-//! INVARIANT: every commit of a call passes [`gate`]. A timer that begins to destroy something
-//! without such a call must ask [`Protection::of`] itself.
+//! INVARIANT: every commit of a call passes [`gate`]. A timer's commit does not, so a timer that
+//! begins to destroy something must check [`Protection::of`] itself.
 
 pub mod approvers;
 pub(crate) mod gate;
@@ -70,8 +70,12 @@ impl Protection {
         self.record.is_some()
     }
 
-    /// Rewrites an intact protection unchanged, for `changes` that make something depend on it. A
-    /// concurrent call that has found no such dependent, and ends the protection, then conflicts.
+    /// Adds a write of the unchanged protection to `changes` that make something depend on it, such
+    /// as a protected key in a protected HSM cluster.
+    ///
+    /// A concurrent call may have found no such dependent, and be about to end the protection. The
+    /// write makes that call conflict. An absent or damaged row is not written, and only has to
+    /// remain as it is.
     pub fn renewed_by(&self, changes: Changes) -> Changes {
         match &self.record {
             Some(record) => changes.put(self.row.clone(), self.expect, record),

@@ -98,15 +98,16 @@ async fn run_and_record(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<V
         spelling::warn_of_saved_policy(call);
     }
     let mut result = record(call, result).await;
-    // A revocation is acknowledged only once the journal has it. Only the outermost call waits for
-    // that, because a nested call would wait while the outer call's locks are held.
+    // A revocation is acknowledged only once the backup journal has it. Only the outermost call,
+    // the one with `needs_turn`, waits for that, because a nested call would wait while the outer
+    // call's locks are held.
     if needs_turn && may_have_revoked(call, &result) {
         result = call.core.records.copy_revocation().await.and(result);
     }
     hide(call, arrived).await;
     let took = arrived.elapsed();
     count(call, CallResult::from(&result), took);
-    // A standby stores no samples.
+    // A standby stores no CloudWatch samples.
     if call.core.records.following().is_none() {
         measurements::note(call, result.as_ref().err(), took);
     }
@@ -125,9 +126,10 @@ async fn admit_and_run(call: &Call<'_>, run: Run, needs_turn: bool) -> Result<Ve
     }
 }
 
-/// Returns whether the call may have revoked access. A repeated revocation counts too: it changes
-/// nothing, but its success confirms the first one, which may not have been copied to the journal
-/// yet.
+/// Returns whether the call may have revoked access.
+///
+/// That includes a repeated revocation, although it changes nothing. The client takes its success
+/// as proof of the first revocation, which may not have been copied to the journal yet.
 fn may_have_revoked<T>(call: &Call<'_>, result: &Result<T, Failure>) -> bool {
     scope::take_revocation()
         || (call.op.audit == AuditClass::Mutation
@@ -155,8 +157,9 @@ pub async fn hide(call: &Call<'_>, arrived: Instant) {
     }
 }
 
-/// Runs the read-only `decide`, and retries it if records changed while it read them. A long read
-/// is retried on the thread for long reads.
+/// Runs the read-only `decide`, and retries it if it fails in a way that a concurrent change of the
+/// records can explain. If it fails with `Failure::Long`, it is retried on the thread for long
+/// reads.
 pub async fn settled<T>(
     records: &Repository,
     mut decide: impl FnMut() -> Result<T, Failure>,
@@ -173,8 +176,8 @@ pub async fn settled<T>(
     Err(Failure::Internal(Cause::Contention))
 }
 
-/// Checks the quotas and free space before `call` starts. Errors: ThrottlingException, or for a
-/// change, a full disk.
+/// Checks the quotas and free space before `call` starts. Fails with `ThrottlingException` if a
+/// quota is exceeded. A mutating call also fails if there is no room to store its change.
 fn admit(call: &Call<'_>) -> Result<(), Failure> {
     if let Some(quotas) = call.core.quotas() {
         quotas.spend(

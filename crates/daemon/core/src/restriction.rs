@@ -9,7 +9,8 @@ pub enum Activity {
     Serve,
     /// Reporting readiness to load balancers.
     BeReady,
-    /// Committing anything but bookkeeping.
+    /// Committing anything but bookkeeping, which the server updates by itself, such as the last
+    /// uses of keys.
     Change,
     /// Committing key material or a secret value.
     AddMaterial,
@@ -26,7 +27,7 @@ pub enum Activity {
 pub enum Restriction {
     /// The server is sealed, or an operator is cutting off all access.
     Sealed,
-    /// The store does not match its anchor.
+    /// The store does not match its anchor, the file that detects rollbacks.
     Anchor,
     /// The server is a standby that applies the journal, and answers no calls.
     Standby,
@@ -44,15 +45,18 @@ pub enum Restriction {
     Cluster,
     /// A standby has replaced the server.
     Superseded,
-    /// A serving standby may have replaced the server: the journal has been unreadable since
-    /// unsealing, or the server is on hold and the journal shows that another server has continued
-    /// its history.
+    /// A serving standby may have replaced the server.
+    ///
+    /// This is assumed if the journal has been unreadable since unsealing. It is also assumed if
+    /// the server is on hold, and the journal shows that another server has continued this server's
+    /// history.
     MayBeSuperseded,
     /// The store lacks changes of its journal, and could not catch up.
     Behind,
     /// The store and its journal each have changes that the other lacks.
     Forked,
-    /// The store was restored or has caught up, and no operator has resumed it.
+    /// The store was restored or has applied missing changes from its journal, and no operator has
+    /// resumed the server.
     Restored,
     /// Another node leads.
     Follower,
@@ -60,8 +64,8 @@ pub enum Restriction {
     JournalRequired,
     /// The store has not been compared with its journal recently.
     Uncompared,
-    /// The backup target has a competing history, or the store records that one was found there
-    /// earlier.
+    /// The backup target also has the backups or journal of a competing store, or this store
+    /// records that it has found those there earlier.
     OtherHistory,
     /// The store has a version that must be migrated first.
     Unmigrated,

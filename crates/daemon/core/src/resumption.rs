@@ -20,9 +20,11 @@ use crate::unsealed::Core;
 #[derive(Default)]
 struct Turn(tokio::sync::Mutex<()>);
 
-/// Returns the held work, or `None` if the server is not on hold. With [`Intent::Resume`] it also
-/// ends the hold, and records `settled`, the other histories as they were when the operator resumed
-/// this one. Call it on the leader.
+/// Returns the work that waits for the end of the hold, such as due deletions, or `None` if the
+/// server is not on hold. With [`Intent::Resume`] it also ends the hold. Call it on the leader.
+///
+/// `settled` describes the other histories of backups and journal files, as they are now. It is
+/// stored when the hold ends, so that their changes need no further decision by an operator.
 ///
 /// Ending the hold is the last step. After a failure the server is therefore still on hold, and at
 /// most some deletions have been postponed.
@@ -86,7 +88,8 @@ async fn collect(core: &Core, intent: Intent) -> Result<HeldWork, Unchanged> {
     Ok(work)
 }
 
-/// Returns the ID of a new history, which sorts after all `known` ones even if a clock is or was wrong.
+/// Returns the ID of a new history, the series of backups and journal files that a resumed server
+/// writes. It sorts after all `known` IDs, even if a clock is or was wrong.
 pub fn next_history(env: &Env, known: impl Iterator<Item = [u8; 8]>) -> HistoryId {
     let earliest = UnixMillis(HistoryId(known.max().unwrap_or_default()).start().0 + 1000);
     HistoryId::new(env.clock.now().max(earliest), env.random_bytes())

@@ -138,8 +138,10 @@ pub async fn unless_closed<T>(core: &Arc<Core>, work: impl Future<Output = T>) -
     .await
 }
 
-/// Runs `task` to its end, but only while the server may do `activity`. A hold cancels the task, and
-/// a new one starts when the hold ends, so that nothing read before the hold is used after it.
+/// Runs `task` to its end, but only while the server may do `activity`.
+///
+/// A restriction that forbids the activity, such as the hold after a restore, cancels the task. A
+/// new task starts when the restriction ends, so that nothing read before it is used afterwards.
 pub async fn while_allowed<F: Future<Output = ()>>(
     core: &Weak<Core>,
     activity: Activity,
@@ -148,8 +150,8 @@ pub async fn while_allowed<F: Future<Output = ()>>(
     let may_start = || async {
         let core = core.upgrade()?;
         core.records.wait_for_journal_check().await;
-        // A new node may lack the record of a hold until its copy of the store is current, so it
-        // starts nothing before that.
+        // A new node cannot know whether the cluster is on hold until its copy of the store is
+        // current, so it starts nothing before that.
         Some(core.is_current() && core.may(activity))
     };
     let is_held = || core.upgrade().is_some_and(|core| !core.may(activity));

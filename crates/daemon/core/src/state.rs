@@ -195,7 +195,8 @@ impl State {
         self.making_tokens.wait_for_earlier().await;
     }
 
-    /// Returns the current domain time.
+    /// Returns the current domain time: the clock for irreversible events, which advances with
+    /// uptime and does not at once follow a large jump of the system clock.
     pub fn domain_time(&self) -> UnixMillis {
         self.domain_clock()
             .advance(self.env.clock.now(), self.env.clock.monotonic())
@@ -213,8 +214,8 @@ impl State {
     /// changed at `changed`.
     ///
     /// `propagation` starts as incomplete whenever the record is loaded into a cache, even if its
-    /// change is old. Checking the date as well keeps readers of such a record from waiting for a
-    /// node that has failed.
+    /// change is old. So `changed` is checked too. Otherwise the readers of an old record would
+    /// wait for a node that has failed.
     pub fn may_nodes_lack(&self, propagation: &Propagation, changed: UnixMillis) -> bool {
         self.nodes().is_some()
             && !propagation.is_complete()
@@ -246,7 +247,8 @@ impl State {
         *self.domain_clock() = read_domain_time(&self.records, &self.env);
     }
 
-    /// Records domain time.
+    /// Stores the current domain time, so that a restart continues from it. Does nothing unless
+    /// this server may make changes and domain time is known.
     pub(crate) async fn record_domain_time(&self) -> Result<(), Failure> {
         let _recording = self.recording_time.lock().await;
         match self.record_domain_time_once().await {

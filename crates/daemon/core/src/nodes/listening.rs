@@ -34,7 +34,8 @@ const HANDSHAKES_MAX: usize = 128;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The most authenticated connections. Each node needs one.
 const CONNECTIONS_MAX: usize = 256;
-/// The most messages in flight on one connection: more than the calls that a node admits.
+/// The most messages in flight on one connection. It exceeds the number of calls that a node admits
+/// at a time.
 const STREAMS_MAX: u32 = 65_536;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -120,8 +121,8 @@ fn authorize(nodes: &Nodes, key: &[u8], kind: &str) -> Option<NodeId> {
     let is_allowed = match member.state {
         MemberState::Present | MemberState::Absent | MemberState::Left => true,
         MemberState::Invited => kind == Enroll::KIND,
-        // A removed node may still compare positions. If etcd hides commits from it, such as its
-        // removal, the reply shows it that it is behind.
+        // A removed node may still ask for this node's last commit. If etcd hides commits from the
+        // removed node, such as its own removal, the reply reveals that it is behind.
         MemberState::Removed | MemberState::Retired => kind == Compare::KIND,
     };
     is_allowed.then_some(member.id)

@@ -60,7 +60,8 @@ pub(super) struct Enroll {
 
 impl Message for Enroll {
     const KIND: &'static str = "enroll";
-    /// The index of the change, or why it was refused.
+    /// The index of a commit by which the sender is present, or why the sender was refused. `None`
+    /// if the receiver does not lead, or could not commit.
     type Reply = Option<Result<u64, String>>;
 }
 
@@ -75,7 +76,8 @@ struct Leave {
 
 impl Message for Leave {
     const KIND: &'static str = "leave";
-    /// The index of the change.
+    /// The index of a commit by which the roster has the change. `None` if the receiver does not
+    /// lead, or could not commit.
     type Reply = Option<u64>;
 }
 
@@ -103,9 +105,11 @@ impl std::fmt::Display for Unchanged {
 }
 
 impl Leave {
-    /// Moves `member` one step towards having left. A present node only becomes absent, because it
-    /// could restart and serve without etcd before this change is committed, and changes must still
-    /// wait for that lease. Once the node sees that it is absent, it sends a second `Leave`.
+    /// Moves `member` one step towards having left.
+    ///
+    /// A present node only becomes absent. Before this change is committed, the node could restart
+    /// and get a new lease from the other nodes instead of etcd, and commits must still wait for
+    /// that lease. Once the node sees that it is absent, it sends a second `Leave`.
     fn apply_to(&self, member: &mut Member) {
         match member.state {
             _ if member.state_changes != self.state_changes => {}
@@ -279,7 +283,9 @@ impl Nodes {
     }
 
     /// Removes the node or invitation called `name`, and returns once that node no longer serves.
-    /// `audit` is committed with the removal.
+    ///
+    /// `asking` is the node that received the command, and cannot remove itself. The audit record
+    /// in `audit` is committed with the removal.
     pub async fn remove(&self, name: &str, asking: NodeId, audit: Commit) -> Result<(), Unchanged> {
         let removed = self.change_roster_with(audit, |roster| {
             let mut members = roster.members.iter_mut().filter(|it| it.name == name);
@@ -358,8 +364,8 @@ impl Nodes {
             while let Some(leave) = self.leave_message()
                 && let Ok(index) = self.ask_leader(&leave).await
             {
-                // Wait for the commit of this change, because `strongroom move` needs a copy of the
-                // store that has the last commit.
+                // Wait until this node's copy of the store has the change, because `strongroom
+                // move` needs a copy with the last commit.
                 if !self.catch_up(index).await {
                     break;
                 }
@@ -377,8 +383,8 @@ impl Nodes {
         let roster = self.roster();
         let own = roster.member(self.id())?;
         let state_changes = own.state_changes;
-        // Only the process that owned this node in etcd can know that the node's lease has ended.
-        // Any other process is a clone, whose original may still serve.
+        // etcd records which process acts as this node, and only that process can know that the
+        // node's lease has ended. Any other process is a clone, whose original may still serve.
         (own.has_joined() && own.may_hold_lease() && self.was_owner())
             .then_some(Leave { state_changes })
     }
@@ -530,8 +536,9 @@ impl Nodes {
         change: impl FnOnce(&mut Roster) -> Result<T, String>,
     ) -> Result<T, Unchanged> {
         let _changing = self.changing_roster.lock().await;
-        // Like a `Lead`, this keeps the node from beginning a new term meanwhile. A `Lead` itself
-        // needs a lease, which a leader that is absent or leaving does not have.
+        // This reference keeps the node from beginning a new term as leader until the commit has
+        // ended, as a `Lead` does. A `Lead` cannot be used here: it needs a lease, which a leader
+        // that is absent or leaving does not have.
         let _owner = Arc::clone(&self.leads);
         if !self.replica.progress().is_leading {
             return Err(StoreError::NotLeader.into());

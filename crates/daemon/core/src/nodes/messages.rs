@@ -18,7 +18,8 @@ use crate::threads::sharded::locked;
 /// How long a message waits for a leader to be elected.
 pub(super) const LEADER_WAIT_MAX: Duration = Duration::from_secs(15);
 const LEADER_PAUSE: Duration = Duration::from_millis(50);
-/// How long a former leader may take to reply, beyond waiting for one lease.
+/// Once a leader has been replaced, a message to it waits for one lease plus this time before its
+/// reply counts as lost.
 const FORMER_LEADER_WAIT: Duration = Duration::from_secs(2);
 /// How long a read waits for another node's part of the result.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -69,7 +70,8 @@ impl Handlers {
 }
 
 impl Nodes {
-    /// See [`Handlers::set`]. The handler must not keep the unsealed server alive.
+    /// Sets the handler of `M`, as [`Handlers::set`] does. The handler must hold no strong
+    /// reference to the `Core`, which has to be dropped when the server is sealed.
     pub fn handle<M: Message, F>(&self, handle: impl Fn(NodeId, M) -> F + Send + Sync + 'static)
     where
         F: Future<Output = M::Reply> + Send + 'static,
@@ -96,9 +98,9 @@ impl Nodes {
         M: Message<Reply = Option<R>>,
         R: for<'b> Decode<'b, ()>,
     {
-        // The current request's body stays in memory during the wait, so it must be charged to a
-        // party. It is charged as anonymous unless it is already charged, because perhaps only the
-        // leader can identify its sender.
+        // The current request's body stays in memory during the wait, so it must count against some
+        // party's share of the memory. If it has no party yet, it counts as anonymous, because
+        // perhaps only the leader can identify its sender.
         if body::assign(Party::Anonymous).is_err() {
             let cause = "too many requests wait for the leader";
             return Err(LinkError::NotSent(cause.to_owned()));

@@ -88,7 +88,8 @@ impl Nodes {
         match self.claim(row, sent).await {
             Ok(()) => Ok(()),
             // A full etcd cannot record the owner, but it also accepts no change that this process
-            // could miss. It must therefore not keep this node from serving reads.
+            // could miss. So this node may serve reads without being the owner, once it has looked
+            // for another process that runs as this node.
             Err(Obstacle::Store(SharedError::Full(_))) if self.has_sought_original() => Ok(()),
             Err(Obstacle::Waiting | Obstacle::Store(SharedError::Full(_))) => {
                 Err(Problem::transient(WAITING))
@@ -151,8 +152,10 @@ impl Nodes {
         }
     }
 
-    /// Challenges the owner `found`, and returns the time since which the challenge has been
-    /// unanswered. Fails if that owner has cleared an earlier challenge.
+    /// Challenges the owner `found`, whose row has the revision `found_at`.
+    ///
+    /// Returns the time since which the challenge has been unanswered. Fails if that owner has
+    /// cleared an earlier challenge, which proves that it is running.
     async fn challenge(&self, found: Owner, found_at: Revision) -> Result<Instant, Obstacle> {
         let known = *locked(&self.ownership);
         match known {

@@ -35,7 +35,7 @@ const LEASE_MARGIN: Duration = Duration::from_millis(100);
 pub(super) struct Compare {
     #[n(0)]
     position: Position,
-    /// Whether other nodes reach the sender.
+    /// Whether the sender has recently received a message from any other node.
     #[n(1)]
     is_reached: Option<bool>,
     /// Where the sender listens.
@@ -61,7 +61,8 @@ pub(super) struct Compared {
     /// Whether its disk has room for changes.
     #[n(4)]
     has_room: Option<bool>,
-    /// The process that answers, and whether etcd lets it act as the node.
+    /// The ID of the process that answers, and whether etcd records that process as the only one
+    /// that may act as the node.
     #[n(5)]
     instance: Option<(Instance, bool)>,
 }
@@ -76,14 +77,15 @@ impl Message for Compare {
 pub(super) struct Peer {
     /// The highest position that it has reported.
     pub(super) position: Position,
-    /// The index up to which it has confirmed that it serves with the same commits as this node.
+    /// The index of the last commit that it has acknowledged. Up to that index, it has the same
+    /// commits as this node, and the domain keys that they need.
     acknowledged: u64,
-    /// When it last proved that it keeps up.
+    /// When it last replied that it has every commit that this node had when it asked.
     pub(super) heard: Option<Instant>,
     /// When this node sent the last comparison that the peer answered. At that time, the peer had
     /// no commit beyond `position`.
     pub(super) last_answer: Option<Instant>,
-    /// Its system clock in that answer, and whether its disk was full.
+    /// Its system clock in its last answer. `is_full` is whether that answer reported a full disk.
     pub(super) clock: Option<Reading>,
     pub(super) is_full: bool,
     /// Whether this node has tried to reach it.
@@ -224,12 +226,13 @@ impl Nodes {
         self.settle_at(index, reached).await;
     }
 
-    /// As [`Nodes::settle`], but only for the changes of `table` that this process has applied. It
-    /// does not wait for changes from before this process started. While etcd is down no node
-    /// acknowledges those, so after a restart the wait would stall the caller.
+    /// As [`Nodes::settle`], but only for the changes of `table` that this process has applied.
+    ///
+    /// It does not wait for changes from before this process started. While etcd is down, no node
+    /// acknowledges such earlier changes, so after a restart the wait would stall the caller.
     pub(crate) async fn settle_table(&self, table: Table) {
-        // A commit is readable in the copy before `view` records it, so first wait until `view` is
-        // up to date.
+        // A commit is readable in this node's copy of the store before `view` records it, so first
+        // wait until `view` is up to date.
         self.replica.quiesce().await;
         let change = {
             let view = self.view.borrow();

@@ -24,7 +24,8 @@ pub(super) struct Directions {
     received: Option<Instant>,
     /// Whether the other node reported in that comparison that it receives messages from any node.
     is_reached: bool,
-    /// Since when this node cannot reach the other node, although further nodes can.
+    /// Since when this node's messages to the other node have failed, although that node reports
+    /// receiving messages from others.
     failing_since: Option<Instant>,
 }
 
@@ -59,7 +60,7 @@ impl Nodes {
         self.now().since(*locked(&self.last_reached)) < UNREACHED_MAX
     }
 
-    /// Returns whether `member` cannot reach this node, although other nodes can.
+    /// Returns whether `member` cannot reach this node, although other nodes can reach this node.
     pub(super) fn is_unreached_by(&self, member: &Member) -> bool {
         let peer = self.peers.borrow().get(&member.id).copied();
         let since = self.view.borrow().since.get(&member.id).copied();

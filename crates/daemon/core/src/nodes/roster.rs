@@ -46,7 +46,7 @@ pub struct Member {
     /// `invitation:ID` or `joining:NAME` until it has joined.
     #[n(1)]
     pub name: String,
-    /// `HOST:PORT` of its link.
+    /// The `HOST:PORT` at which other nodes connect to it.
     #[n(2)]
     pub(crate) address: String,
     #[n(3)]
@@ -145,9 +145,11 @@ impl Roster {
         self.members.iter().filter(|member| member.has_joined())
     }
 
-    /// Returns whether `next` may replace this roster. A commit can take effect arbitrarily late,
-    /// and a present node can renew its lease until then. So changes must still wait for each node
-    /// that is present now, and no lease that they wait for may become shorter.
+    /// Returns whether `next` may replace this roster.
+    ///
+    /// The commit of `next` can take effect arbitrarily late, and a present node can renew its
+    /// lease until then. So each node that is present now must keep a state in which it may hold a
+    /// lease, and commits wait for it. A node that keeps such a state must not get a shorter lease.
     pub(super) fn may_become(&self, next: &Self) -> bool {
         let mut holders = self.members.iter().filter(|it| it.may_hold_lease());
         holders.all(|old| match next.member(old.id) {

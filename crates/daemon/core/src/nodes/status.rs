@@ -29,7 +29,7 @@ pub struct NodeStatus {
     /// Its name.
     #[n(1)]
     pub name: String,
-    /// The address of its link.
+    /// The address at which other nodes connect to it.
     #[n(2)]
     pub address: String,
     /// Its availability zone.
@@ -47,13 +47,14 @@ pub struct NodeStatus {
     /// A description of its problem, with the remedy.
     #[n(7)]
     pub problem: Option<String>,
-    /// The last commit in its copy; absent if it does not answer.
+    /// The index of the last commit in its copy of the store; absent if it does not answer.
     #[n(8)]
     pub index: Option<u64>,
     /// The node that made that commit.
     #[n(9)]
     pub leader: Option<String>,
-    /// Whether changes wait for it.
+    /// Whether the list of nodes marks it as present: it may renew its lease, so each change waits
+    /// for its acknowledgment.
     #[n(10)]
     pub present: bool,
     /// The bytes that etcd uses, as the node last saw.
@@ -87,7 +88,7 @@ pub(super) struct Problem {
     pub(super) is_history_lost: bool,
 }
 
-/// The last problem of each task.
+/// The last problem of each of this node's background tasks.
 #[derive(Clone, Default)]
 pub(super) struct Problems {
     pub(super) store: Option<Problem>,
@@ -95,7 +96,8 @@ pub(super) struct Problems {
     pub(super) membership: Option<Problem>,
     /// Why the other nodes cannot renew the lease in place of etcd.
     pub(super) failsafe: Option<Problem>,
-    /// This problem, `rows` and `compaction` do not keep the node from serving.
+    /// Why etcd's used space cannot be measured. Neither this problem nor `rows` or `compaction`
+    /// keeps the node from serving.
     pub(super) usage: Option<Problem>,
     pub(super) rows: Option<Problem>,
     pub(super) compaction: Option<Problem>,

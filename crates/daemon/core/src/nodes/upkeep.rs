@@ -22,14 +22,15 @@ const INTERVALS_PER_COMPACTION: u32 = 30;
 /// How many minutes of old revisions are kept. A node that was away longer reloads its whole copy
 /// of the store.
 const MINUTES_KEPT: usize = 5;
-/// The share of etcd's quota from which operators are warned.
+/// Once this percentage of etcd's quota is used, operators are warned.
 pub(super) const FILLING_PERCENT: u64 = 60;
-/// The share from which etcd's remaining space is rationed, so that each account can use only a
-/// part of it.
+/// Once this percentage of etcd's quota is used, the remaining space is rationed, so that each
+/// account can use only a part of it.
 pub(crate) const RATIONED_PERCENT: u64 = 72;
-/// The share from which changes are refused.
+/// Once this percentage of etcd's quota is used, ordinary changes are refused.
 pub(crate) const USED_PERCENT_MAX: u64 = 80;
-/// The share from which even changes that end access or free space are refused.
+/// Once this percentage of etcd's quota is used, even changes that end access or free space are
+/// refused.
 const RESERVE_PERCENT_MAX: u64 = 90;
 
 pub(super) async fn run(nodes: Arc<Nodes>) {

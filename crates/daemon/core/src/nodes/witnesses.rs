@@ -12,8 +12,8 @@ use super::{Member, MemberState, Nodes};
 use crate::threads::sharded::locked;
 
 impl Nodes {
-    /// Lets this node serve on etcd's confirmation alone. Returns whether it was waiting for other
-    /// nodes.
+    /// Skips the check with other nodes, provided that etcd has lately confirmed that this node's
+    /// copy of the store is current. Returns whether this ended a wait for other nodes.
     pub fn resume_alone(&self) -> bool {
         self.was_confirmed_lately() && !self.is_established.swap(true, Ordering::SeqCst)
     }
@@ -29,9 +29,10 @@ impl Nodes {
         last.is_some_and(|last| self.now().since(last) <= self.options.lease)
     }
 
-    /// Notes that etcd has confirmed the copy. If the previous confirmation is more than a lease
-    /// ago, etcd may have been restored meanwhile, so the other nodes' earlier answers no longer
-    /// count.
+    /// Notes that etcd has confirmed this node's copy of the store.
+    ///
+    /// If the previous confirmation is more than a lease ago, etcd may have been restored
+    /// meanwhile. The other nodes' earlier answers are then discarded, and this function fails.
     fn note_confirmation(&self) -> Result<(), Problem> {
         let now = self.now();
         let last = *locked(&self.last_confirmed);

@@ -15,7 +15,8 @@ use crate::failure::{Failure, refuse_with};
 use crate::storage::records::{ApproverRecord, ApproversRecord, Stored};
 use crate::storage::repository::{Changes, Repository};
 
-/// Account -> its approvers. The row is never deleted, so its version never repeats.
+/// The table with the approvers of each account. A row is never deleted, so its version never
+/// repeats.
 pub const APPROVERS: Table = Table::Service(&ServiceTable {
     number: 245,
     name: "Approvers",
@@ -72,7 +73,8 @@ pub fn require(
     })
 }
 
-/// As [`of`], with the precondition for replacing them even if their record is damaged.
+/// Returns the precondition for overwriting the approvers of `account`, and their record if it is
+/// readable. Unlike [`of`], this succeeds for a damaged record.
 pub fn replaceable(
     records: &Repository,
     account: AccountId,
@@ -147,7 +149,8 @@ pub(super) fn signer<'r>(
     Some(&signer.name)
 }
 
-/// Every change that a call makes to the approvers needs their approval.
+/// Describes a write to the table of approvers for the gate. Every change that a call makes to the
+/// approvers needs the approval of the present ones.
 pub(super) fn guard(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let account = write.component(0)?;
     let new = write.written::<ApproversRecord>()?;

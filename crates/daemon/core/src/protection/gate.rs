@@ -1,5 +1,5 @@
-//! The one place that demands an approval. It judges the records that a call writes, and not its
-//! operation, so no operation or port can forget it.
+//! The one place that demands an approval. It examines the records that a call writes, and not the
+//! call's operation, so no operation or API can forget the check.
 
 use serde_json::json;
 use strongroom_approval::Field;
@@ -21,7 +21,8 @@ use crate::storage::repository::{Changes, Repository};
 use crate::unsealed::Core;
 use crate::usage::quotas::ALIASES_PER_KEY_MAX;
 
-/// The guards of the tables that this module owns.
+/// The guards of the tables of protections and approvers. Services declare the guards of their own
+/// tables.
 const OWN_GUARDS: [(Table, Guard); 2] = [
     (
         PROTECTIONS,
@@ -47,7 +48,8 @@ pub(crate) struct Attempt<'a> {
 #[derive(Default)]
 pub(crate) struct Findings {
     impacts: Vec<Impact>,
-    /// For each impact, the state of its resource, and then that of any protection.
+    /// For each impact, the state of its resource's row, followed by the state of the row that
+    /// protects the resource, if there is one.
     basis: Vec<RowStateRecord>,
     /// Whether a record has changed since the call read it, which makes its impacts meaningless.
     is_outdated: bool,
@@ -87,7 +89,8 @@ pub(crate) fn examine(
     Ok((changes, Some(findings).filter(|it| !it.impacts.is_empty())))
 }
 
-/// Returns the approval of `attempt`, complete or not. If there is none, it files a request first.
+/// Returns the pending approval request for `attempt`, whether or not it has enough signatures.
+/// Files a new request if there is none.
 pub(crate) async fn approval(
     attempt: Attempt<'_>,
     findings: Findings,
@@ -101,7 +104,8 @@ pub(crate) async fn approval(
     requests::find_or_file(core, &proposal(&attempt, &findings)?).await
 }
 
-/// Returns whether a row is known to have left the state in which a request was filed.
+/// Returns whether a row has changed since `state` was recorded for an approval request. Returns
+/// `false` if the row cannot be read.
 pub(super) fn has_changed(core: &Core, state: &RowStateRecord) -> bool {
     let components = Vec::from_iter(state.components.iter().map(|one| one.as_slice()));
     let found = guards(core).find(|(table, _)| table.number() == state.table);
@@ -170,9 +174,11 @@ fn proposal(attempt: &Attempt<'_>, findings: &Findings) -> Result<Proposal, Fail
     })
 }
 
-/// Returns the aliases and the description by which people know the key, if the resource is one.
+/// Returns the aliases and the description of the resource of `impact`, by which approvers
+/// recognize it. Returns nothing unless the resource is a KMS key.
 ///
-/// The binding covers them through the key's version, because a change of either rewrites its record.
+/// They are not part of the request's `binding` hash. A change of either still ends the request,
+/// because it rewrites the key's record, whose version is part of that hash.
 fn labels(attempt: &Attempt<'_>, impact: &Impact) -> Result<Vec<Field>, Failure> {
     let Some(id) = impact.protected_id.as_ref().and_then(|id| id.parse().ok()) else {
         return Ok(Vec::new());
@@ -195,7 +201,8 @@ fn labels(attempt: &Attempt<'_>, impact: &Impact) -> Result<Vec<Field>, Failure>
     ])
 }
 
-/// A protection is the same for as long as it lasts, however often it is renewed.
+/// Uses the start time of a protection as its version. The row's own version would not do, because
+/// `Protection::renewed_by` rewrites the row without changing the protection.
 fn protection_version(records: &Repository, row: &Name) -> Result<String, Failure> {
     let (_, record) = records.read_replaceable::<ProtectionRecord>(row)?;
     Ok(record.map_or(0, |record| record.since.0).to_string())

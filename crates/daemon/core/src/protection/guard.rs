@@ -1,4 +1,5 @@
-//! How a service tells the gate which writes to its tables need approval.
+//! How a service declares which writes to its tables need approval. The *gate*, which every commit
+//! of a call passes, applies these rules.
 
 use strongroom_approval::Field;
 use strongroom_base::id::AccountId;
@@ -12,18 +13,21 @@ use crate::unsealed::Core;
 /// The rules for one table.
 #[derive(Clone, Copy)]
 pub struct Guard {
-    /// Compares one write with the stored record, and returns its impact if a protection covers
-    /// that. It fails for a write that no approval can allow.
+    /// Compares one write with the stored record. Returns the write's impact if it would need
+    /// approval on a protected resource, and otherwise `None`. Fails for a write that no approval
+    /// can allow.
     pub impact: Judge,
-    /// Identifies the present state of a row. The mere use of its resource must not change this.
+    /// Returns a text that identifies the present state of a row. When the text changes, the
+    /// approval requests for the row end, so merely using the resource must not change it.
     pub version: fn(&Repository, &Name) -> Result<String, Failure>,
 }
 
-/// See [`Guard::impact`].
+/// A function that decides whether a write needs approval, as described at [`Guard::impact`].
 pub type Judge = fn(&Write<'_>) -> Result<Option<Impact>, Failure>;
 
 impl Guard {
-    /// Returns the guard of a table in which every write of a row changes its resource.
+    /// Returns a guard that uses each row's stored version as its state. It suits a table whose
+    /// rows are written only when their resource changes.
     pub const fn new(impact: Judge) -> Self {
         Self {
             impact,
@@ -41,7 +45,7 @@ fn row_version(records: &Repository, row: &Name) -> Result<String, Failure> {
 
 /// One row that a call is about to write or delete.
 pub struct Write<'w> {
-    /// The state before the commit.
+    /// The unsealed server, whose records do not have this write yet.
     pub core: &'w Core,
     /// The name of the row.
     pub name: &'w Name,
@@ -50,8 +54,8 @@ pub struct Write<'w> {
 
 /// A change that needs approval if its resource is protected.
 ///
-/// Only `details` may depend on the time or on random values, because the repeated call has to give
-/// the same result.
+/// Only `details` may depend on the time or on random values. The caller repeats the call once it
+/// is approved, and the other fields must then be the same, or the approval does not match.
 pub struct Impact {
     /// The account that owns the resource.
     pub account: AccountId,
@@ -59,7 +63,8 @@ pub struct Impact {
     pub protected_id: Option<String>,
     /// The ARN of the resource that changes.
     pub arn: String,
-    /// The row of the resource, in a table that has a guard. A change of it ends the request.
+    /// The row of the resource, in a table that has a guard. A change of that row ends the approval
+    /// request.
     pub row: Name,
     /// What happens, as one or more sentences for the approvers.
     pub words: String,

@@ -9,11 +9,12 @@ use strongroom_base::{Random, UnixMillis};
 use crate::failure::{Failure, refuse_with};
 use crate::storage::records::RowStateRecord;
 
-/// A refused call, as the gate describes it.
+/// The description of a call that needs approval, from which its approval request is found or
+/// created.
 pub(super) struct Proposal {
     pub account: AccountId,
     pub region: Region,
-    /// See [`ApprovalRequestRecord::binding`](crate::storage::records::ApprovalRequestRecord).
+    /// The hash of everything that the caller must repeat exactly to use the approval.
     pub binding: [u8; 32],
     pub caller: String,
     pub operation: String,

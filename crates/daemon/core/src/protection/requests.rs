@@ -22,7 +22,8 @@ use crate::storage_priority::Overdraft;
 use crate::threads::locks::LockClass;
 use crate::unsealed::Core;
 
-/// Account, binding -> approval request.
+/// The table of approval requests. A row is named by the account and the request's `binding`, the
+/// hash that identifies the refused call.
 pub const REQUESTS: Table = Table::Service(&ServiceTable {
     number: 246,
     name: "ApprovalRequests",
@@ -32,7 +33,7 @@ pub const REQUESTS: Table = Table::Service(&ServiceTable {
 pub const REQUESTS_MAX: usize = 100;
 /// The operation in the audit record of a new request.
 pub const FILED_EVENT: &str = "RequestApproval";
-/// The member that names a request in audit records.
+/// The name of the JSON member that holds a request's ID in audit records.
 pub const ID_MEMBER: &str = "approvalRequestId";
 
 const ID_BYTES: usize = 6;
@@ -187,10 +188,11 @@ fn new_record(
     })
 }
 
-/// Returns the changes that delete ended requests, or else one that makes way for a new one.
+/// Returns the changes that delete ended requests. If the account would still be at its limit, they
+/// also delete one pending request.
 ///
-/// A full list loses the oldest unsigned request of the caller who has the most. A caller who
-/// floods it thus displaces only their own requests, and never one that has a signature.
+/// That is the oldest unsigned request of the caller who has the most unsigned ones. A caller who
+/// files many requests thus displaces only their own, and never one that has a signature.
 fn make_room(
     core: &Core,
     others: &[Stored<ApprovalRequestRecord>],
@@ -221,7 +223,8 @@ fn make_room(
     }))
 }
 
-/// The record belongs to the resource's account, also if the caller is of another.
+/// Returns the audit record of a new request. It belongs to the resource's account, even if the
+/// caller is in another account.
 fn filed_event(core: &Core, proposal: &Proposal, request: &ApprovalRequestRecord) -> Record {
     let region = proposal.region.clone();
     Record {
@@ -242,7 +245,8 @@ fn filed_event(core: &Core, proposal: &Proposal, request: &ApprovalRequestRecord
     }
 }
 
-/// Setting the system clock back does not prolong a request.
+/// Returns whether `request` has not expired, and neither the approvers nor its resources have
+/// changed. Setting the system clock back does not prolong a request.
 fn is_pending(
     core: &Core,
     request: &ApprovalRequestRecord,

@@ -24,9 +24,10 @@ pub struct Request<'r> {
     pub region: Option<Region>,
     /// Replaces the operation's handler. Policies and the audit log still see that operation.
     pub handler: Option<Run>,
-    /// See [`Call::precondition`].
+    /// A check that runs before each commit of the request, and can refuse it: see
+    /// [`Call::precondition`].
     pub precondition: Option<&'r Precondition<'r>>,
-    /// See [`Call::reserve_key_id`].
+    /// For `CreateKey`, the ID that the new key must get: see [`Call::reserve_key_id`].
     pub key_id: Option<KeyId>,
 }
 

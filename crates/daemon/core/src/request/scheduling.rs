@@ -11,7 +11,7 @@ use crate::storage_priority::StoragePriority;
 use crate::threads::queue::{Party, Place, Throttled};
 use crate::threads::scope;
 
-/// The first words of reads whose cost grows with the account's data.
+/// The name prefixes of the read operations whose cost grows with the account's data.
 const LONG_READS: &[&str] = &[
     "DescribeAlarm",
     "Explain",

@@ -77,10 +77,11 @@ pub(super) async fn run(
                 following.is_read() && start.elapsed() < CONFIRMATION_WAIT_MAX
             }
             failure if failure.refusal().exception == KmsException::Throttling.into() => false,
-            // Only the outermost call retries, because it is the one that was scheduled.
+            // A refusal is retried once, and only by the outermost call, which is the one that has
+            // waited for its turn.
             Failure::Refused(_) => needs_turn && !has_looked,
-            // Other failures are retried until the time limit, not only once, because a promotion
-            // or a new domain key can interrupt the second attempt too.
+            // Other failures are retried until the time limit, not only once, because the promotion
+            // of this standby or a new domain key can interrupt the second attempt too.
             _ => start.elapsed() < CONFIRMATION_WAIT_MAX,
         };
         let is_unconfirmed = matches!(failure, Failure::Internal(Cause::UnconfirmedKey));

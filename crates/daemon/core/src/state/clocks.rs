@@ -1,5 +1,8 @@
-//! Chooses between the system clock and domain time when they disagree. Credentials and other
-//! access expire by the later of the two clocks. Only irreversible events wait for domain time.
+//! Chooses between the system clock and domain time when they disagree. *Domain time* advances with
+//! uptime, and does not at once follow a large jump of the system clock.
+//!
+//! Credentials and other access expire by the later of the two clocks. Only irreversible events
+//! wait for domain time.
 //!
 //! The *unproven* part of domain time is time that it has skipped to follow the system clock. That
 //! part is taken back if the system clock is corrected within a day of uptime.
@@ -38,8 +41,8 @@ impl State {
         Clocks { system, domain }
     }
 
-    /// Returns both clocks if they disagree. On a development server, a domain time that is ahead
-    /// does not count, because such a server advances it on purpose.
+    /// Returns both clocks if they disagree. A development server advances domain time on purpose,
+    /// so there a domain time that is ahead gives `None`.
     pub fn differing_clocks(&self) -> Option<Clocks> {
         let clocks = self.clocks();
         let is_intended = self.accounts == AccountRule::Every && clocks.domain > clocks.system;
@@ -90,8 +93,11 @@ impl State {
         }
     }
 
-    /// Returns the present time on the clock that issued `session`, so that a session lasts for its
-    /// duration even if domain time was already ahead when it began.
+    /// Returns the present time for deciding whether `session` has expired.
+    ///
+    /// If domain time was already ahead of the system clock when the session began, that lead is
+    /// subtracted, so that the session lasts for its whole duration. The result is never before the
+    /// system clock.
     pub(crate) fn session_time(&self, session: &SessionRecord) -> UnixMillis {
         let lead = session.domain_lead_millis.unwrap_or(0);
         let time = UnixMillis(self.access_time().0.saturating_sub(lead));

@@ -211,9 +211,11 @@ impl DomainTime {
     }
 }
 
-/// Returns the lead of the wall clock against which later jumps are detected. That is the current
-/// lead `ahead`. If the lead has grown by more than downtime can explain, the recorded lead is kept
-/// instead, so that `advance` sees the growth as a new jump.
+/// Returns the baseline against which `advance` detects jumps after a start.
+///
+/// That is normally `ahead`, the present lead of the wall clock over domain time. If the lead has
+/// grown by more than downtime can explain, it is the `recorded` lead instead, so that `advance`
+/// sees the growth as a new jump.
 fn lead_at_start(recorded: Option<Duration>, ahead: Duration) -> Duration {
     match recorded {
         Some(lead) if ahead > lead.saturating_add(GAP_FOLLOWED_MAX) => lead,

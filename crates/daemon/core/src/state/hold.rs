@@ -1,7 +1,9 @@
-//! Whether a restored server is on hold (docs/design/restore.md).
+//! Whether a restored server is on hold: it then destroys nothing and runs no schedules until an
+//! operator resumes it (docs/design/restore.md).
 //!
 //! A restore cannot write to the encrypted store, so it leaves a marker file. Once the server is
-//! unsealed, it replaces the marker with a record, which reaches all nodes and all later backups.
+//! unsealed, it replaces the marker with a `RestoreRecord`, which reaches all nodes and all later
+//! backups.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -72,14 +74,17 @@ impl State {
         }
     }
 
-    /// Returns the history to which this server writes its backups and journal when it is not on
-    /// hold. `None` stands for the first history, which a server has until it is restored.
+    /// Returns the ID of the history, the series of backups and journal files, that this server
+    /// writes when it is not on hold.
+    ///
+    /// `None` stands for the first history, which a server has until it is restored.
     pub fn history(&self) -> Result<Option<HistoryId>, Failure> {
         let restore = self.last_restore()?;
         Ok(restore.and_then(|stored| stored.record.history.map(HistoryId)))
     }
 
-    /// Replaces the marker file, if there is one, with a record. `put_event` adds its audit record.
+    /// Replaces the marker file, if there is one, with a `RestoreRecord`. `put_event` adds the
+    /// audit record of the hold to the commit.
     pub async fn store_hold(&self, put_event: PutEvent) -> Result<(), Failure> {
         let _storing = self.storing_hold.lock().await;
         let Some((marker, request)) = locked(&self.records.gate.marker).clone() else {
@@ -121,8 +126,9 @@ impl State {
         let changes = self.records.setting_marker(Marker::Restored)?;
         let changes = changes.put(RestoreRecord::name(), expect, &record);
         let changes = put_event(&self.env, changes)?.using_reserve();
-        // `ended` says that a promoted standby has ended the journal. That no longer applies,
-        // because the history that follows the hold has a journal of its own.
+        // `ended` says that a standby was promoted in place of this server, which stopped this
+        // server's journal. That no longer applies, because the server begins a new journal when
+        // the hold ends.
         self.records
             .commit_with_journal_record(changes, |journal| journal.ended = None)
             .await

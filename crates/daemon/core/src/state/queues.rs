@@ -6,8 +6,8 @@ use crate::threads::queue::{PartyLimit, Queue, Resource};
 
 /// The queues of the core, except the queue for commits, which belongs to the repository.
 pub struct Queues {
-    /// One queue for each worker thread. When accounts compete in one of them, all lower their
-    /// limit of concurrent calls, because the workers share the processors.
+    /// One queue for each worker thread. When accounts compete in one of these queues, all of the
+    /// queues lower their limit of concurrent calls, because the workers share the processors.
     pub workers: PerWorker<Queue>,
     pub private_keys: Queue,
     pub rsa_generation: Queue,

@@ -50,7 +50,8 @@ impl<K, V: ?Sized> Weighter<K, Entry<V>> for ByEntry {
     }
 }
 
-/// A token for filling a missing entry. It records the shard's generation at the cache miss.
+/// A token for filling a missing entry. It records how many invalidations the shard had seen at the
+/// cache miss.
 #[derive(Debug)]
 pub(crate) struct Fill {
     generation: u64,

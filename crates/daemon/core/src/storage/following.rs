@@ -26,7 +26,8 @@ pub use overlay::Overlay;
 const READ_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a call waits while a file is applied, or while a promotion writes the store's anchor.
 const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// A process that was stopped or suspended for this long may have missed revocations.
+/// The shortest gap between heartbeats that counts as a *pause*. A process that was stopped or
+/// suspended for this long may have missed revocations.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The rows that the intents of the last file write. `None` is a deletion.
@@ -41,8 +42,8 @@ pub struct ServingOptions {
     pub main_site: String,
     /// How long it serves without a new journal file.
     pub max_age: Duration,
-    /// The name of a journal that the operator allows the standby to follow, even though its
-    /// history did not begin with the promotion of a standby.
+    /// The name of another journal that the operator allows the standby to switch to. Without this
+    /// setting, it switches only to a journal that began with the promotion of a standby.
     pub follow: Option<String>,
 }
 
@@ -165,7 +166,7 @@ impl Following {
     }
 
     /// Runs `read`, which reads the row `key`, and also returns whether the row came from an
-    /// intent.
+    /// intent. Repeats `read` if the intents were replaced meanwhile.
     pub(super) fn read_row<T>(&self, key: &[u8], mut read: impl FnMut() -> T) -> (T, bool) {
         loop {
             let intents = self.intents.load_full();

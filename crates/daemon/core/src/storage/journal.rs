@@ -169,14 +169,14 @@ struct State {
     copied_ticket: u64,
     /// Counts the calls of [`Journal::restart_waits`].
     restarts: u64,
-    /// Whether commits have stopped waiting for the target. A failure or a timeout sets it, and the
-    /// next stored file clears it.
+    /// Whether commits have stopped waiting for the backup target. A failure or a timeout sets this
+    /// flag, and the next stored file clears it.
     is_down: bool,
     /// Whether the writer has tried to learn if a standby was promoted.
     is_checked: bool,
     confirmation: Option<Confirmation>,
-    /// Whether another history is the live one, so that a recovery would ignore this journal's
-    /// files.
+    /// Whether the backup target names the journal of another store as the one to recover from, so
+    /// that a recovery would ignore this journal's files.
     is_passed_over: bool,
     /// The number of revocations that were acknowledged before they were copied.
     /// `copied_revocations` is how many of those have been copied since.
@@ -205,7 +205,7 @@ pub struct Intents {
 }
 
 impl Journal {
-    /// Waits until a stored journal file contains `commit`. Returns `None` if the target is
+    /// Waits until a stored journal file contains `commit`. Returns `None` if the backup target is
     /// unusable or too slow.
     ///
     /// # Errors
@@ -377,16 +377,18 @@ impl Journal {
         self.state.send_modify(|state| state.restarts += 1);
     }
 
-    /// Returns whether the journal lacks a commit other than bookkeeping. A write of an identity
-    /// provider's key set counts although it is bookkeeping, because the provider may have
-    /// withdrawn a key.
+    /// Returns whether the journal lacks a commit other than bookkeeping.
+    ///
+    /// A write of an identity provider's key set also gives `true`, although its table is
+    /// bookkeeping, because the provider may have withdrawn a key.
     pub fn lacks_changes(&self) -> bool {
         let can_wait = |table| is_bookkeeping(table) && table != Table::OidcKeySets.number();
         self.changes
             .has_key(|key| !key.first().copied().is_some_and(can_wait))
     }
 
-    /// Records a successful check that the store is current. `None` records that this is unknown.
+    /// Records a successful check that the store lacks no change of the journal. `None` records
+    /// that this is unknown.
     pub fn set_confirmation(&self, confirmation: Option<Confirmation>) {
         self.state.send_if_modified(|state| {
             state.confirmation = confirmation;
@@ -416,12 +418,13 @@ impl Journal {
         state.copied_ticket < state.last_ticket
     }
 
-    /// Returns whether commits have stopped waiting for the target.
+    /// Returns whether commits have stopped waiting for the backup target, after a failure or a
+    /// timeout.
     pub fn is_down(&self) -> bool {
         self.state.borrow().is_down
     }
 
-    /// Sets [`Self::is_down`].
+    /// Makes commits stop waiting for the backup target, or with `false` makes them wait again.
     pub fn set_down(&self, is_down: bool) {
         self.state
             .send_if_modified(|state| std::mem::replace(&mut state.is_down, is_down) != is_down);

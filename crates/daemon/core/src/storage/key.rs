@@ -101,13 +101,13 @@ pub struct Key {
     /// The version of the record, which a commit must expect.
     pub version: u64,
     pub record: KeyRecord,
-    /// Whether every node has this version.
+    /// Tracks whether every node of the cluster is known to have this version.
     pub propagation: Propagation,
     /// Whether this standby has the version only from an intent: a commit that the main site has
     /// copied to the journal in advance, and may still fail to make.
     pub is_unconfirmed: bool,
-    /// Set to the present time in a copy of the key whose imported material has expired, but is not
-    /// deleted yet.
+    /// `None`, except in the unusable view of a key that the method `expired_by` returns. There it
+    /// is the time at which imported material was found to be expired, but not yet deleted.
     expired_by: Option<UnixMillis>,
 }
 
@@ -459,7 +459,8 @@ impl KeyRecord {
         [deletion, rotation, expiry].into_iter().flatten().min()
     }
 
-    /// Returns whether this record can decrypt something that `old` cannot, now or after an expiry.
+    /// Returns whether this record has material that `old` lacks, so that it may decrypt something
+    /// that `old` cannot. A material whose expiry or pending state has changed counts as new.
     pub(super) fn adds_material_to(&self, old: &Self) -> bool {
         let mut present = self.materials.iter().filter(|new| new.token.is_some());
         present.any(|new| {

@@ -107,7 +107,8 @@ pub fn policy(name: &str, key: &KeyName) -> String {
     )
 }
 
-/// KMS Developer Guide, "kms:ViaService": the service's endpoint in the Region.
+/// Returns the value of `kms:ViaService` for the AWS managed key `name`: the endpoint of its
+/// service in the Region (KMS Developer Guide, "kms:ViaService").
 fn via_service(name: &str, region: &Region) -> String {
     let known = SERVICES.iter().find(|(known, _)| *known == name);
     service_endpoint(known.map_or(name, |(_, service)| service), region)

@@ -1,7 +1,8 @@
 //! Tracks whether a version of a cached record has reached every node.
 //!
-//! A node can read a commit before the other nodes have it. If the client may act on a response at
-//! another node, the response therefore waits for those nodes with `Repository::propagate`.
+//! A node can read a commit before the other nodes have it. A client that learns of the commit from
+//! a response may send its next call to one of those nodes. Where that matters, the response first
+//! waits for them with `Repository::propagate`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

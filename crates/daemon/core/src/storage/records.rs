@@ -331,7 +331,7 @@ pub struct RotationRecord {
     pub next: Millis,
 }
 
-/// The Regions of a multi-Region key. All related keys store the same record.
+/// The Regions of a multi-Region key. The primary key and all of its replicas store the same value.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MultiRegionRecord {
     /// The Region of the primary key.
@@ -385,7 +385,7 @@ pub struct MaterialRecord {
     /// deleted, has expired, or was not imported in this Region.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub token: Option<Vec<u8>>,
-    /// Whether it is in use.
+    /// Whether it is or was in use, or still waits for a rotation.
     #[cbor(n(2), default)]
     pub role: MaterialRole,
     /// The rotation that made it current. Absent for the first material.
@@ -632,8 +632,8 @@ pub struct KeyUsageRecord {
 pub struct Millis(#[n(0)] pub i64);
 
 impl Millis {
-    /// Replaces the deletion date of a resource whose deletion has begun, so that it may be partly
-    /// deleted. This date is in the past whatever the clock shows, so the deletion stays due.
+    /// The value that replaces a resource's deletion date once its deletion has begun, and parts of
+    /// it may be gone. It is in the past whatever the clock shows, so the deletion stays due.
     pub const DELETION_BEGUN: Self = Self(0);
 }
 

@@ -1,5 +1,5 @@
-//! Finds the copies of a key in other Regions. Access to one copy gives access to the
-//! data that all of them protect.
+//! Finds the related keys of a multi-Region key. They share their material, so access to one of
+//! them gives access to the data that all of them protect.
 
 use std::sync::Arc;
 

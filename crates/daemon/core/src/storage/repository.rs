@@ -83,7 +83,8 @@ pub use series::{OWN_NAMESPACE, Series, Span};
 pub use space_shares::{ROW_BYTES, Reservation};
 use views::{AllViews, Changed};
 
-// Together with the identity caches, these total about 1 GiB, or a quarter of the memory limit.
+// The cache sizes below, together with those of the identity caches, total about 1 GiB. Under a
+// memory limit, they shrink to at most about a quarter of that limit.
 const CACHED_KEYS_MIB: usize = 176;
 /// The size of each of the caches for aliases, material owners and access keys.
 const CACHED_NAMES_MIB: usize = 40;
@@ -112,7 +113,7 @@ pub struct AliasName {
     pub name: String,
 }
 
-/// All records of the service.
+/// All stored records of the server, with their caches.
 pub struct Repository {
     metrics: Arc<Metrics>,
     store: SealedStore,
@@ -247,8 +248,8 @@ impl Repository {
         }
     }
 
-    /// Writes a new statement to the anchor: an authenticated summary of the current state of the
-    /// store and of `hsm.seal`.
+    /// Writes a new statement to the anchor, the file that detects rollbacks. A statement is an
+    /// authenticated summary of the current state of the store and of `hsm.seal`.
     pub(crate) async fn renew_statement(&self) -> Result<(), Failure> {
         self.store.renew_statement().await?;
         Ok(())
@@ -643,8 +644,9 @@ impl Repository {
         match outcome? {
             Outcome::Committed { .. } => Ok(()),
             Outcome::Conflict { .. } => {
-                // The competing commit may not have invalidated these keys yet. A retry would then
-                // read the same stale versions from the cache.
+                // The competing commit may not have invalidated the cache entries of the KMS keys
+                // that these changes relied on. Drop them here, or a retry would read the same
+                // stale versions.
                 for key in &changes.relied_on {
                     self.forget_key(key);
                 }
@@ -658,7 +660,8 @@ impl Repository {
         Ok(self.current_expectation(name)? == expect)
     }
 
-    /// Returns the precondition that the row meets now, even if its record is damaged.
+    /// Returns the row's present version, or its absence, as the precondition for a write. This
+    /// works even if its record is damaged.
     pub(crate) fn current_expectation(&self, name: &Name) -> Result<Expect, Failure> {
         Ok(self.store.expect_current(name)?)
     }
@@ -680,9 +683,10 @@ impl Repository {
             .wrapping_add(replayed)
     }
 
-    /// Returns whether any change has ended since [`Repository::changes`] returned `seen`, in which
-    /// case reads since then may have overlapped it. Waits first for the changes in progress, so
-    /// that repeated reads see their result.
+    /// Returns whether any change has ended since [`Repository::changes`] returned `seen`.
+    ///
+    /// If so, the caller's reads may have mixed records from before and after that change. Waits
+    /// first for the changes in progress, so that repeated reads see their result.
     pub(crate) async fn have_changed_since(&self, seen: u64) -> bool {
         self.changing.settle().await;
         if let Some(nodes) = self.nodes() {
@@ -884,7 +888,8 @@ fn cached<Q: Hash + Eq + ToOwned<Owned: Hash + Eq> + ?Sized, V>(
         Ok(found) => return Ok(Some(found)),
         Err(fill) => fill,
     };
-    // A compiled policy can be many times as large as its document.
+    // Measure the memory that `read` allocates, instead of using the stored size: a compiled policy
+    // can be many times as large as its document.
     let (found, bytes) = memory::measure(read);
     let Some(found) = found? else {
         return Ok(None);
@@ -1126,7 +1131,8 @@ impl Changes {
         self
     }
 
-    /// See [`Transaction::writes`].
+    /// Returns the name of each written row, with its precondition and its new record, or `None`
+    /// for a deletion.
     pub(crate) fn writes(&self) -> impl Iterator<Item = (&Name, Expect, Option<&[u8]>)> {
         self.transaction.writes()
     }

@@ -37,9 +37,10 @@ impl Age {
     }
 
     /// Returns the current age. Monotonic clocks miss the time during which no process ran, so the
-    /// system clock is used too, and the greater age counts. If the system clock shows less than
-    /// the monotonic clocks have measured, it is behind. The difference is then added to the age
-    /// until the clock is corrected.
+    /// age is also computed from the system clock, and the greater of the two is used.
+    ///
+    /// If the system clock gives the smaller age, that clock is behind. The difference between the
+    /// two ages is then added to the result, until the clock is corrected.
     pub fn read(self, clock: &dyn Clock) -> Duration {
         let (reached, now) = (self.reached(clock), clock.now().plus(self.lead));
         let error = self.made.plus(reached).since(now);

@@ -16,9 +16,10 @@ use strongroom_store::{
 
 use super::Following;
 
-/// A read-only engine that adds the rows of the intents to the store's rows. The intents are not
-/// written to the store, because the hash of its rows must keep matching the root hash in its last
-/// file.
+/// A read-only engine that adds the rows of the intents to the store's rows.
+///
+/// The intents are not written to the store, because the hash of the store's rows must keep
+/// matching the root hash in the last journal file that it has applied.
 pub struct Overlay {
     /// The standby's store.
     pub store: Arc<dyn Engine>,

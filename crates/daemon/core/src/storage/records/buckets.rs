@@ -47,8 +47,10 @@ pub struct BucketRecord {
     #[n(12)]
     pub cors: Option<Vec<CorsRuleRecord>>,
     /// `Some(true)` if the remote object store has a *binding* for the bucket: a record of this
-    /// bucket's ID. A gateway then refuses a remote bucket of the same name without a binding,
-    /// instead of adopting it.
+    /// bucket's ID.
+    ///
+    /// If the S3 gateway then finds a remote bucket of the same name without a binding, it refuses
+    /// that bucket instead of adopting it.
     #[n(13)]
     pub requires_binding: Option<bool>,
 }

@@ -1,4 +1,7 @@
-//! The people to whom unseal shares were encrypted. The seal itself does not name them.
+//! The custodians: the people to whom unseal shares were encrypted. The file `hsm.seal` does not
+//! name them.
+//!
+//! A *slot* is one way of unsealing in that file, such as one set of shares.
 
 use minicbor::{Decode, Encode};
 use strongroom_store::{Name, Table};
@@ -7,15 +10,17 @@ use super::{Millis, records};
 
 /// The custodians of all slots. Only stores of version 5 or later have this record.
 ///
-/// INVARIANT: an entry is written before its slot, and dropped before another slot takes that name.
-/// Readers must therefore ignore the entries of slots that the seal does not have.
+/// INVARIANT: a custodian is recorded here before the slot is added to `hsm.seal`, and is dropped
+/// before another slot takes that name. Readers must therefore ignore the entries of slots that
+/// `hsm.seal` does not have.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct CustodiansRecord {
     /// The custodian of each share.
     #[n(0)]
     pub custodians: Vec<CustodianRecord>,
-    /// The latest slots without custodians that were removed beside one with custodians, oldest
-    /// first. An entry is written before the removal, which may then fail.
+    /// The latest slots without custodians that were removed while another slot had custodians,
+    /// oldest first. An entry is written before the removal, so its slot still exists if the
+    /// removal has failed.
     #[cbor(n(1), default)]
     pub removed: Vec<RemovedSlotRecord>,
 }
@@ -46,7 +51,8 @@ pub struct CustodianRecord {
     /// The SubjectPublicKeyInfo of the Ed25519 key that the share derives for acknowledgments.
     #[cbor(n(3), with = "minicbor::bytes")]
     pub verifier: Vec<u8>,
-    /// The number of acknowledgments. The next one signs it, so that none can be replayed.
+    /// How often the custodian has acknowledged holding the share. The next acknowledgment signs
+    /// this number, so that an earlier one cannot be replayed.
     #[n(4)]
     pub acknowledgments: u64,
     /// When the custodian last acknowledged the share.

@@ -25,7 +25,7 @@ pub struct DecisionRecord {
     /// The ARN of the resource, or `*`.
     #[n(2)]
     pub resource: String,
-    /// `None` if the resource belongs to another account.
+    /// How to look the resource up, or `None` if it belongs to another account.
     #[n(3)]
     pub resource_type: Option<ResourceType>,
     /// Whether a Deny matched.

@@ -297,7 +297,7 @@ pub struct SessionRecord {
     #[n(20)]
     pub person: Option<String>,
     /// The credentials and principals that the session derives from, through its whole chain of
-    /// roles. Absent if the session began before the store had version 5.
+    /// roles. Absent if the session began before the store was upgraded to version 5 of its format.
     #[n(21)]
     pub sources: Option<SessionSources>,
 }

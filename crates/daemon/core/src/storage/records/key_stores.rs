@@ -34,7 +34,8 @@ pub enum BackingKey {
 /// A key in a PKCS#11 token.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TokenKey {
-    /// Its name in `strongroom-token`: for a generated key, the random part of its `CKA_ID`.
+    /// The name by which the program `strongroom-token` finds the key. For a key that KMS has
+    /// generated, it is the random part of the `CKA_ID`.
     #[cbor(n(0), with = "minicbor::bytes")]
     pub name: [u8; 16],
     /// The DER SubjectPublicKeyInfo of a signing key; empty for a symmetric key.

@@ -2,8 +2,11 @@
 //! changes of another store (docs/design/takeover.md).
 //!
 //! A *span* is the series of commits that one server process or cluster leader has made, and has a
-//! random ID. It is *open* until its end is recorded. A history is *settled* once an operator has
-//! adopted or discarded it, or the store has left it. Its changes then need no further decision.
+//! random ID. It is *open* until its end is recorded.
+//!
+//! A *history* is the series of backups and journal files that a server writes between two restores
+//! or takeovers. It is *settled* once an operator has adopted or discarded it, or the store has
+//! left it. Its changes then need no further decision.
 
 use minicbor::{Decode, Encode};
 
@@ -73,8 +76,8 @@ pub struct Branch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum BranchState {
-    /// Not confirmed: missing journal files may have changes that the store lacks, or the server
-    /// may be a copy.
+    /// Not confirmed: missing journal files may have changes that the store lacks, or the data
+    /// folder may be a copy whose original is still in use.
     #[n(0)]
     Unconfirmed,
     /// An operator has chosen to continue with this store.
@@ -152,8 +155,8 @@ impl JournalRecord {
     /// `needed`, which is the span that wrote the journal's last file.
     pub fn open(&mut self, span: u64, needed: Option<u64>) {
         self.writers.push((span, None));
-        // Only the journal's writer knows which span is needed. Other callers get a higher limit,
-        // so that they are unlikely to forget that span.
+        // Only the journal's writer knows which span is needed. Other callers pass `None` and get a
+        // higher limit, so that they are unlikely to forget that span.
         let limit = if needed.is_some() {
             SPANS_MAX
         } else {

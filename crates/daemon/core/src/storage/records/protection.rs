@@ -6,7 +6,8 @@ use strongroom_base::id::AccountId;
 
 use super::{Millis, text};
 
-/// The protection of a key and its related keys, or of an HSM cluster and its backups.
+/// The protection of a key and its related multi-Region keys, or of an HSM cluster and its backups.
+/// Destroying a protected resource needs the signatures of several approvers.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProtectionRecord {
     /// The ARN of the resource. That of a multi-Region key has `*` in place of the Region.
@@ -81,7 +82,8 @@ pub struct ApprovalRequestRecord {
     /// The names of the approvers whose signatures were verified.
     #[n(11)]
     pub signers: Vec<String>,
-    /// The resources and protections as they were. A change of one of them ends the request.
+    /// The rows of the affected resources and of their protections, as they were when the request
+    /// was filed. A change of one of them ends the request.
     #[n(12)]
     pub basis: Vec<RowStateRecord>,
 }
@@ -95,7 +97,7 @@ pub struct RowStateRecord {
     /// The components of its name.
     #[n(1)]
     pub components: Vec<ByteVec>,
-    /// Its version according to the guard of its table.
+    /// A text that identifies the row's state, as computed by `Guard::version` for its table.
     #[n(2)]
     pub version: String,
 }

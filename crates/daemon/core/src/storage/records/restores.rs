@@ -2,6 +2,9 @@
 //!
 //! A store's *lineage* is the list of the *spans* that it descends from, each the commits of one
 //! server process or cluster leader: see [`lineage`](super::lineage).
+//!
+//! A *history* is the series of backups and journal files that a server writes. A restored server
+//! is on *hold* until an operator resumes it, and then begins a new history.
 
 use minicbor::{Decode, Encode};
 use strongroom_store::{Name, Table};
@@ -51,13 +54,13 @@ pub enum HoldCause {
     /// The store and the journal each have changes that the other lacks.
     #[n(3)]
     Forked,
-    /// An operator restored a journal up to its end and has discarded nothing, or the server is a
-    /// copy that has found its original running.
+    /// An operator restored a journal up to its end and has discarded nothing. This is also the
+    /// cause if the server runs on a copied data folder, and has found the original server running.
     #[n(4)]
     Following,
 }
 
-/// The request in a marker file.
+/// What the marker file `restore-hold` in the data folder asks the server to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldRequest {
     /// Go on hold, or keep the current hold.
@@ -71,9 +74,9 @@ impl HoldRequest {
     pub fn cause(self, last: Option<&RestoreRecord>) -> Option<HoldCause> {
         match self {
             Self::Begin(cause) => cause,
-            // Keep the cause of a hold that is still in force, except for these two causes. They
-            // would let the server apply the journal's changes without an operator, but the marker
-            // may mean that the store is a copy.
+            // Keep the cause of a hold that is still in force, unless it is `CaughtUp` or
+            // `Following`. Those would let the server apply the journal's changes without an
+            // operator, but the marker may mean that the store is a copy of another server's.
             Self::Stay => last
                 .filter(|last| last.history.is_none())?
                 .cause
@@ -114,15 +117,16 @@ pub struct JournalRecord {
     /// The other histories that an operator has adopted or discarded, or that the store has left.
     #[n(5)]
     pub settled: Option<Vec<Settled>>,
-    /// The file number at which the journal continued the last time that files were missing from
-    /// its target.
+    /// The number of the first journal file after the latest gap. The writer sets it when it finds
+    /// files missing from the backup target, and skips their numbers.
     #[n(6)]
     pub first_file: Option<u64>,
-    /// If present, the journal and backups use the branch's history instead of the history in the
-    /// [`RestoreRecord`].
+    /// A history that the server began without an operator. If present, the journal and backups are
+    /// written to it instead of the history in the [`RestoreRecord`].
     #[n(8)]
     pub branch: Option<Branch>,
-    /// The history that was live when this store, or one that it descends from, became a copy.
+    /// Set if this store, or one that it descends from, was found to be a copy of another server's
+    /// store. It is the history that the backup target then named as the one to recover from.
     #[cbor(n(9), with = "minicbor::bytes")]
     pub copy_of: Option<[u8; 8]>,
     /// When this server, running without a journal, found a competing history in its backup target.

@@ -77,7 +77,8 @@ pub struct CustomName {
     pub dimensions: Vec<(String, String)>,
 }
 
-/// A dimension of a metric. The variants are sorted by name.
+/// A dimension of a metric. The variants are declared in alphabetical order, so dimensions sort by
+/// name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[cbor(index_only)]
 pub enum MetricDimension {

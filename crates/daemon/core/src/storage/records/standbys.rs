@@ -1,4 +1,5 @@
-//! The standbys that have answered calls, and whose audit logs this server lacks.
+//! The list of standbys that have answered calls. Each standby records those calls in its own audit
+//! log, so this server's log lacks them.
 
 use std::time::Duration;
 
