@@ -74,7 +74,8 @@ impl StoragePriority {
 pub enum Overdraft {
     /// It is refused.
     Refused,
-    /// It replaces a policy, which can end access but also take space. It has a fixed allowance.
+    /// It replaces a policy, which can end access but also take space. Such changes may exceed the
+    /// share by a fixed number of bytes.
     Policy,
     /// It ends access, and adds only to etcd's revision history, which compaction frees. It is
     /// throttled, unless it deletes a record.

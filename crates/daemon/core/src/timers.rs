@@ -1,7 +1,8 @@
 //! Periodic work: the deletion, rotation and expiry of keys, the audit outbox, and the record of
 //! domain time.
 //!
-//! Every decision uses domain time and the stored records, never memory alone.
+//! Every decision uses the stored records, never memory alone, and *domain time*: the server's own
+//! clock, which does not follow a jump of the system clock at once.
 
 pub mod unneeded_keys;
 
@@ -53,8 +54,8 @@ const PAGE: usize = 500;
 const SPACE_SHARES_JOB: &str = "the accounts' shares of etcd";
 const DUE_KEYS_JOB: &str = "a key with a due timer";
 
-/// Starts the long-running jobs and those of [`Schedule::Start`]. A job that waits during a hold
-/// starts once the server is not on hold, and the others start now.
+/// Starts the long-running jobs and those of [`Schedule::Start`]. A job that declares an `activity`
+/// starts once no restriction, such as a hold, forbids that activity. The others start now.
 pub async fn start_jobs(core: &Arc<Core>) {
     for job in core.catalog.jobs() {
         let core = Arc::downgrade(core);
@@ -166,8 +167,9 @@ async fn tick(core: &Arc<Core>, ticks: &mut u32) {
 async fn handle_damage(core: &Core) -> Result<(), Failure> {
     let records = &core.records;
     for name in records.keys_with_damaged_timers().await? {
-        // A timer is not rebuilt while the server is on hold. `resume` lists the readable timers
-        // and then the damaged ones, so it would miss a timer that is rebuilt in between.
+        // A timer is not rebuilt while the server is on hold. `strongroom resume` lists the
+        // readable timers and then the damaged ones, so it would miss a timer that is rebuilt in
+        // between.
         if let Some(_lead) = core.lead().filter(|_| core.may(Activity::RunSchedules)) {
             skip_damage(records.rebuild_timer(&name).await)?;
         }
@@ -179,7 +181,8 @@ async fn handle_damage(core: &Core) -> Result<(), Failure> {
         .await
 }
 
-/// Stores the last uses and metrics that are due, and records the outcomes for `job_failing`.
+/// Stores the last uses and metrics that are due, and records the outcomes for the health condition
+/// `job_failing`.
 pub async fn flush_usage_if_due(core: &Core) {
     let signed = last_use::flush_if_due(core, &core.signers.uses).await;
     let used = last_use::flush_if_due(core, &core.last_uses).await;
@@ -336,8 +339,8 @@ async fn run_due_timer(core: &Core, name: &KeyName) -> Result<(), Failure> {
     match kind {
         TimerKind::Deletion => match core.extended_deadline(due) {
             Some(deadline) => postpone_deletion(core, &key, deadline).await,
-            // Dependents may postpone this deletion, so `unneeded_keys` searches for them and
-            // deletes the key.
+            // Resources that depend on the key may postpone its deletion, so the key is not deleted
+            // here. `unneeded_keys` searches for them, and deletes the key if there are none.
             None if dependents::can_postpone_deletion(core, &key.record) => {
                 expire_overdue(core, &key).await
             }

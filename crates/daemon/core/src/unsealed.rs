@@ -75,7 +75,7 @@ pub struct Settings {
     pub attestation_roots: Arc<TrustRoots>,
     /// The OIDC providers whose tokens can start role sessions.
     pub identity_providers: Arc<ArcSwap<Providers>>,
-    /// The service principals that have their own socket on this server.
+    /// The principals of the AWS services, such as S3, that have their own socket on this server.
     pub services: Arc<[String]>,
     /// The minimum audit strictness of all accounts.
     pub strictness: Strictness,
@@ -261,8 +261,8 @@ impl Core {
         );
         Ok(Self {
             signers: Signers::since(self.env.clock.now()),
-            // Keep the outbox, because two outboxes that move the same records to the audit log
-            // would write some records twice.
+            // Share the `Outbox` with the old `Core`. Two of them would both move the stored audit
+            // records to the audit log, and write some records twice.
             outbox: Arc::clone(&self.outbox),
             ..next
         })
@@ -305,8 +305,11 @@ impl Core {
         self.health.record_job(job, failure);
     }
 
-    /// Returns whether an error about this unknown access key should name the development
-    /// credentials. If IAM or STS may have issued the ID, the error has only AWS's message.
+    /// Returns whether the error for the unknown access key `id` should tell the caller which
+    /// credentials a development server accepts.
+    ///
+    /// That is false in production, and if IAM or STS may have issued the ID. The error then has
+    /// only AWS's message.
     pub fn is_placeholder_key(&self, id: &str) -> bool {
         self.settings.development.is_some() && !may_be_issued(id)
     }

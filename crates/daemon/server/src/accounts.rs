@@ -127,9 +127,9 @@ pub async fn store(core: &Core, account: &NewAccount) -> Result<(), Failure> {
 pub async fn store_drafted(core: &Core, account: &Drafted) -> Result<(), Failure> {
     core.check_room()?;
     let _making = core.making_token();
-    // The domain key may have been rotated since the draft. That rotation could not re-encrypt the
-    // secret in `token`, which was not stored yet, and may have retired the domain key (the epoch)
-    // that encrypts it.
+    // The domain key may have been rotated since the draft. The rotation could not re-encrypt the
+    // secret in `token`, because `token` was not stored yet. It may also have retired the old
+    // domain key (the epoch), without which `token` cannot be decrypted.
     if !has_current_epoch(core, &account.token).await? {
         return Err(CallError::Refused(Code::TokenRefused).into());
     }

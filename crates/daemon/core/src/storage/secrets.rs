@@ -100,7 +100,8 @@ pub trait SecretAttributes: Any + Send + Sync {
     /// Returns the ARN of the primary, if this secret is a replica.
     fn primary_arn(&self) -> Option<&str>;
 
-    /// Returns the Region of the primary, if this secret has or is a replica in another Region.
+    /// Returns the Region of the primary secret, if the primary and a replica are in different
+    /// Regions and this secret is one of the two.
     fn primary_region(&self) -> Option<Region>;
 
     /// Returns the ARN of the rotation function.

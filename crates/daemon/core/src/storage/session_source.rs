@@ -8,9 +8,10 @@ use super::records::Millis;
 /// The sources of a session, through its whole chain of roles.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SessionSources {
-    /// The highest revocation mark when this session began, or zero. Each revocation of a source's
-    /// sessions gets a *mark*, a number above all earlier marks. If one of this session's sources
-    /// has a greater mark, it was revoked after the session began, and the revocation applies.
+    /// The highest revocation *mark* when this session began, or zero. Each revocation of a
+    /// source's sessions gets a mark: a number above all earlier marks. A revocation with a greater
+    /// mark than this one was made after the session began. It applies to the session if it names
+    /// one of the session's sources.
     #[n(0)]
     pub mark: Millis,
     /// The sources, in the order of the chain.

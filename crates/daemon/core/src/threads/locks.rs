@@ -30,7 +30,8 @@ pub(crate) type ReadGuard = OwnedRwLockReadGuard<()>;
 /// A class and the keyed hash of a resource.
 type LockId = (LockClass, u64);
 
-/// Fair read-write locks for any number of resources. Its size is bounded by the calls in flight.
+/// Fair read-write locks, one for each resource. Unused locks are removed, so the table's size is
+/// bounded by the calls in flight.
 #[derive(Default)]
 pub struct LockTable {
     hasher: RandomState,

@@ -34,8 +34,8 @@ use shares::{Capacity, Shares};
 
 /// The maximum number of calls of one party in one queue. Further calls are refused at once.
 pub const BACKLOG_MAX: usize = 4096;
-/// How long a queue uses its `narrow` limit after a party without calls in the queue has arrived
-/// and found a busy competitor there.
+/// How long a queue stays narrowed. It narrows when a party without calls in the queue arrives, and
+/// a competing party has more calls there than the `narrow` limit.
 const NARROW_TIME: Duration = Duration::from_secs(5);
 
 /// A fair queue. Clones refer to the same queue.
@@ -218,8 +218,9 @@ impl Inner {
             true => self.limits.narrow,
             false => self.limits.wide,
         };
-        // Just after the queue has narrowed, up to `wide` turns are still running. Enlarge the
-        // reserve by the difference, so that those turns do not use it up.
+        // The reserve is a number of extra turns for parties that have no running turn. Just after
+        // the queue has narrowed, up to `wide` turns are still running. Enlarge the reserve by the
+        // number of slots that narrowing has removed, so that those turns do not use it up.
         let reserve = match self.limits.reserve {
             0 => 0,
             reserve => reserve + self.limits.wide - slots,

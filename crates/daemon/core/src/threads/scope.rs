@@ -107,7 +107,8 @@ pub(crate) fn note_revocation() {
     let _ = SCOPE.try_with(|scope| scope.has_revoked.set(true));
 }
 
-/// Returns and clears the flag that `note_revocation` sets.
+/// Returns whether the call has made a commit that may revoke access and that still has to be
+/// copied to the backup journal. Clears that flag, which `note_revocation` sets.
 pub fn take_revocation() -> bool {
     SCOPE
         .try_with(|scope| scope.has_revoked.take())

@@ -1,6 +1,6 @@
-//! Reports to the listener that received a request that the request has revoked access, and that
-//! the revocation could not be copied to the backup journal. The request still succeeds, so that an
-//! emergency script does not stop half-way.
+//! Tells a request's listener when the request has revoked access, but the revocation could not be
+//! copied to the backup journal. The request still succeeds, so that an emergency script does not
+//! stop half-way.
 
 use std::cell::Cell;
 use std::pin::Pin;

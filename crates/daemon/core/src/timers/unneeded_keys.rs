@@ -24,8 +24,9 @@ use crate::unsealed::Core;
 /// The name of the job.
 pub const JOB: &str = "the deletion of keys that are no longer needed";
 
-/// The pause after a round is this multiple of the time that its searches took. A search repeats
-/// for as long as dependents block a deletion, so this limits its share of the server's time.
+/// The pause after a round is this multiple of the time that it spent searching accounts in which a
+/// due key had to be kept. Such a search repeats in every round, so the pause limits its share of
+/// the server's time.
 const PAUSE_FACTOR: u32 = 100;
 const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
 
@@ -83,8 +84,9 @@ pub(super) async fn delete_due(core: &Core) -> Duration {
 /// search, the node may have lost the lead, a hold may have begun, or the deletion of a replica may
 /// have changed the key.
 ///
-/// A key that is still due has gained no dependents since the search. To be used, its deletion
-/// would have to be cancelled, and a new deletion would have a later date.
+/// The search is not repeated, because a key that is still due has gained no dependents since. The
+/// key could have been used only if its deletion had been cancelled, and a deletion that was
+/// scheduled again would have a later date.
 async fn delete_if_still_due(core: &Core, name: &KeyName) -> Result<(), Failure> {
     let key = core.records.key(name)?.filter(|key| is_due(core, key));
     let (Some(_lead), Some(key)) = (core.lead(), key) else {

@@ -38,7 +38,7 @@ pub struct ListedProvider {
     pub keys: usize,
 }
 
-/// The parsed form of the records that this node has used.
+/// The stored providers that this node has used, parsed from their records.
 #[derive(Default)]
 struct Loaded {
     /// The server and the runtime for the tasks that fetch keys. Absent until the server's jobs
@@ -53,9 +53,10 @@ struct Loaded {
 /// The stored state from which a provider was loaded.
 struct Origin {
     record: AddedProviderRecord,
-    /// When the provider's sessions were last ended. If they have been ended again since, for
-    /// example by a removal of the provider that this node has not noticed, the fetched keys may
-    /// have leaked, and the provider is loaded anew.
+    /// When the provider's sessions were last ended, as of the time of loading. If the store later
+    /// shows a newer end, the provider is loaded anew, because the keys that were fetched may have
+    /// leaked. That happens, for example, after a removal of the provider that this node has not
+    /// noticed.
     ended: Option<Millis>,
 }
 
@@ -94,7 +95,8 @@ pub fn follow_main_site(standby: &Core) {
     }
 }
 
-/// Lets `promoted` begin with the keys that it had as `standby`. Call it before [`start`].
+/// Passes the identity providers' keys from `standby`, the server before its promotion, to
+/// `promoted`, the same server after it. Call it before [`start`].
 pub fn hand_over(standby: &Core, promoted: &Core) {
     follow_main_site(standby);
     *locked(&promoted.extensions.get::<Loaded>().predecessors) = discoveries(standby);

@@ -64,10 +64,11 @@ impl DeletionGrace {
             _ if is_full => Phase::Full,
             Phase::Full => Phase::Until(latest),
             Phase::Until(end) if end <= now => Phase::Normal,
-            // The end is more than a day later than that of a new period, so it was computed from a
-            // system clock that was far ahead. Restart the period. That is also safe if instead the
-            // clock is now more than a day behind: after its correction, domain time takes a day to
-            // follow the jump, so deletions still wait that long.
+            // `end` is more than a day later than the end of a period that would start now. It was
+            // probably computed from a system clock that was far ahead, so restart the period. The
+            // other explanation is that the system clock is now more than a day behind. Restarting
+            // is safe then too: once the clock is corrected, domain time takes a day to follow the
+            // jump, so deletions still wait that long.
             Phase::Until(end) if end > latest.plus(GRACE) => Phase::Until(latest),
             unchanged => unchanged,
         };
@@ -105,8 +106,8 @@ impl DeletionGrace {
             draft.replace()
         };
         replace().or_else(|error| match phase {
-            // A full disk may refuse even an empty draft, but the end of an earlier period must not
-            // stay in the file. So empty the file in place, which is atomic too.
+            // A full disk may refuse even an empty temporary file, but the end of an earlier period
+            // must not stay in the real file. So empty the file in place, which is atomic too.
             Phase::Full if self.file.exists() => File::options()
                 .write(true)
                 .truncate(true)

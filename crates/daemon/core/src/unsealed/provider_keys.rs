@@ -51,8 +51,9 @@ pub(super) struct Refresher {
     discovery: Arc<Discovery>,
     is_in_use: IsInUse,
     name: Name,
-    /// The version of the stored set before the last successful fetch. That set must not be used
-    /// again.
+    /// The version of the stored set that was read before the last successful fetch, or after a
+    /// conflict in storing its result. That set may be older than the fetched keys, so the
+    /// refresher must not fall back to it.
     superseded: Expect,
     /// When the present keys were last fetched or, if that is unknown, when a fetch first failed.
     confirmed: Option<UnixMillis>,
@@ -105,9 +106,9 @@ fn marker_failed(error: io::Error) -> Failure {
 }
 
 impl Refresher {
-    /// Starts a task that ends after `core` is closed, or once the provider is not in use. Until
-    /// its first fetch, the provider has only the keys of `predecessor`: the same provider from
-    /// before this standby was promoted.
+    /// Starts the task that refreshes the keys of one provider. It ends after `core` is closed, or
+    /// once the provider is not in use. Until its first fetch, the provider has only the keys of
+    /// `predecessor`: the same provider from before this standby was promoted.
     pub(super) fn start(
         core: Weak<Core>,
         discovery: &Arc<Discovery>,
@@ -116,8 +117,8 @@ impl Refresher {
         runtime: &Handle,
     ) {
         discovery.reset(predecessor);
-        // Apply the main site's stored set now. The first fetch is newer than that set, so the set
-        // must not remove keys after that fetch.
+        // On a standby, drop the keys that the main site's stored set lacks. Do that before the
+        // first fetch: afterwards, the older stored set could remove newly fetched keys.
         if let Some(core) = core.upgrade() {
             follow_main_site(&core, discovery);
         }
@@ -188,10 +189,10 @@ impl Refresher {
         }
     }
 
-    /// Fetches the keys. On a node that has not caught up with its cluster, a failed fetch is
-    /// retried instead of returned, at the latest when the node has caught up. Returning the
-    /// failure would make the node use its stored set, which may lack a withdrawal. The wait harms
-    /// nobody, because such a node serves no requests.
+    /// Fetches the keys. If the fetch fails on a node that has not caught up with its cluster, it
+    /// is retried after a pause, or as soon as the node has caught up. Returning the failure would
+    /// make the node use its stored set, which may lack a withdrawal. The wait harms nobody,
+    /// because such a node serves no requests.
     async fn fetch(&self) -> Result<String, String> {
         let is_behind = || self.core.upgrade().is_some_and(|core| !core.is_current());
         loop {

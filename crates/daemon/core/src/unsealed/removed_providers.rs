@@ -36,9 +36,9 @@ pub async fn end_sessions(core: &Core) -> Result<(), Failure> {
     {
         return Ok(());
     }
-    // The list is kept in a table that the journal treats as bookkeeping. A server that compares
-    // its store with the journal before a takeover thus does not count a write of the list alone as
-    // a change that it must preserve.
+    // The list is kept in `OidcKeySets`, a table that the journal treats as bookkeeping. Before a
+    // takeover, a server compares its store with the journal to find changes that must be
+    // preserved. A commit that writes only this list is thus not such a change.
     let node = core.nodes().map_or("", |nodes| nodes.name());
     let name = Name::new(
         Table::OidcKeySets,

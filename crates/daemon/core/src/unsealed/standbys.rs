@@ -36,8 +36,10 @@ const RECENT_USE: Duration = Duration::from_secs(24 * 60 * 60);
 const LIST_FILE: &str = "serving-standbys";
 const LIST_BYTES_MAX: u64 = 1 << 20;
 
-/// The last uses on a standby that are not yet in its copy of the store. A report contains all such
-/// uses, so it replaces all earlier reports.
+/// A standby's report of when it last used keys, credentials and secrets.
+///
+/// It lists the uses that the standby's copy of the store does not have yet. A report contains all
+/// such uses, so it replaces all earlier reports.
 #[derive(Encode, Decode)]
 pub struct UseReport {
     #[cbor(n(0), with = "minicbor::bytes")]
@@ -134,8 +136,8 @@ impl Core {
         Ok(!is_recent && !self.silent_standbys()?.is_empty())
     }
 
-    /// Records the uses in `reports`, and adds their standbys to the list. Returns whether any
-    /// standby may now begin to serve.
+    /// Records the uses in `reports`, and adds their standbys to the list. Each report comes with
+    /// its sequence number. Returns whether any standby may now begin to serve.
     pub async fn take_reports(&self, reports: &[(u64, UseReport)]) -> Result<bool, Failure> {
         let (now, own) = (Millis::from(self.env.clock.now()), self.standby_id());
         let mut has_admitted = false;
@@ -146,15 +148,15 @@ impl Core {
             for (number, report) in reports {
                 has_admitted |= enter(standbys, *number, report, now);
             }
-            // A standby with this server's own ID is this server before its promotion, and no
-            // longer serves as a standby.
+            // An entry with this server's own ID dates from before this server was promoted. Mark
+            // it as no longer serving.
             for standby in standbys.iter_mut().filter(|standby| standby.id == own) {
                 standby.until.get_or_insert(now);
             }
-            // Let halted standbys serve again, because the main site serves again.
-            // INVARIANT: `may` is checked after the list was read. `strongroom seal` forbids
-            // leading before it halts the standbys, so this never clears a halt that it has just
-            // stored.
+            // Let halted standbys serve again, because the main site serves again. INVARIANT: `may`
+            // is checked after the list was read. `strongroom seal` first forbids `Activity::Lead`,
+            // and then halts the standbys. If the list has that command's halt, `may` therefore
+            // returns false, and the halt is not cleared.
             if self.may(Activity::Lead) {
                 for standby in standbys {
                     has_admitted |= standby.halted.take().is_some();
@@ -165,7 +167,8 @@ impl Core {
         Ok(has_admitted)
     }
 
-    /// Stops waiting for the silent standbys called `name`. Returns when each was last heard.
+    /// Declares the standbys called `name` gone, if they have stopped reporting, so that their
+    /// reports are no longer expected. Returns the time of each one's last report.
     pub async fn accept_silent_standby(&self, name: &str) -> Result<Vec<Millis>, Failure> {
         let (now, mut heard) = (self.env.clock.now(), Vec::new());
         self.update_standbys(|standbys| {
@@ -179,7 +182,8 @@ impl Core {
         Ok(heard)
     }
 
-    /// Updates the list that [`listed_in`] reads. Blocks.
+    /// Copies the list of the other standbys to a file in the data folder `data`, which
+    /// [`listed_in`] reads. This function blocks.
     pub fn publish_standbys(&self, data: &Path) -> Result<(), Failure> {
         let mut standbys = self.other_standbys()?;
         // The report number and its time change every minute, and no search needs them. Resetting

@@ -31,7 +31,7 @@ pub trait AuditWatcher: Send + Sync {
 /// The collected notifications that a flush stores.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Flush {
-    /// All except the summaries to which further events can still be added.
+    /// All except the notifications that summarize several events and can still take further ones.
     Due,
     /// All, because the server is stopping.
     All,

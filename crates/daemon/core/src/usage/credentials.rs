@@ -96,8 +96,8 @@ impl Usage for CredentialUsageRecord {
     }
 }
 
-/// Adds the removal of the last use of `id` to `changes`, which delete `id`. A damaged record of
-/// the last use is removed too.
+/// Adds the removal of the last-use record of the access key or role `id`, even a damaged one, to
+/// `changes`. Those must be the changes that delete the access key or role.
 pub fn remove(state: &State, id: &str, changes: Changes) -> Result<Changes, Failure> {
     let name = store_name(id);
     let (expect, _) = state

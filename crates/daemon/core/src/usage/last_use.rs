@@ -203,7 +203,7 @@ impl<U: Usage> LastUses<U> {
         }
     }
 
-    /// Returns whether a key was added since the last call of [`Self::unstored`].
+    /// Returns whether a key was added to the buffer since the last call of [`Self::unstored`].
     pub(crate) fn has_added(&self) -> bool {
         !locked(&self.added).is_empty()
     }
@@ -278,8 +278,9 @@ pub fn of(
 /// whose turn it is. Returns whether anything was due.
 pub async fn flush_if_due<U: Usage>(state: &State, uses: &LastUses<U>) -> Result<bool, Failure> {
     let is_due = uses.is_due(state.env.clock.monotonic());
-    // After a failure, a single server waits for the next flush. A node of a cluster retries at
-    // once, because policies that other nodes evaluate can depend on a first use.
+    // If storing the first uses has failed, a single server retries only at the next flush. A node
+    // of a cluster retries at every tick, because policies that other nodes evaluate can depend on
+    // a first use.
     let may_try = state.nodes().is_some() || !uses.has_failed.load(Ordering::Relaxed);
     let first = match is_due || may_try {
         true => store_first_uses(state, uses).await,
@@ -362,8 +363,8 @@ async fn store_first_uses<U: Usage>(state: &State, uses: &LastUses<U>) -> Result
     let stored = store_all(state, uses, &first, Deadline::default()).await;
     uses.has_failed.store(stored.is_err(), Ordering::Relaxed);
     let stored = stored.map(|()| !first.is_empty());
-    // Queue these keys again. The next pass drops the keys whose use was stored, and retries the
-    // others.
+    // Put these keys back into `added`. The next call of this function drops the keys whose use was
+    // stored, and retries the others.
     locked(&uses.added).extend(first.into_iter().map(|(key, _)| key));
     stored
 }

@@ -17,8 +17,8 @@ use crate::threads::sharded::{SHARDS, Sharded};
 const SECRETS_MAX: usize = 65_536;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
-/// The day of the last read, by version ID. An unknown version ID updates only the date of the
-/// secret itself.
+/// The day of the last read, by version ID. If the secret has no version with that ID, the entry
+/// updates only the day on which the secret as a whole was last read.
 pub type Days = BTreeMap<String, Millis>;
 
 type Lookup = Result<Option<Arc<dyn SecretAttributes>>, Failure>;

@@ -46,7 +46,8 @@ pub use time::{Minute, Minutes};
 const ACCOUNT_LOCK: LockClass = LockClass("stored series");
 /// The maximum number of buffered series. Samples of further series are dropped.
 pub const SERIES_MAX: usize = SHARDS * SHARD_ENTRIES_DEFERRED_MAX + 65_536;
-/// The maximum number of separate counters for the current minute.
+/// The maximum number of request counters, and of latency samples, that collect the current minute
+/// outside the buffer of series.
 const REQUESTS_MAX: usize = SERIES_MAX;
 /// The maximum number of buffered minutes of one series, which accumulate while the store cannot be
 /// written.
@@ -69,7 +70,7 @@ struct Request {
     other_source: Option<Box<KeyName>>,
 }
 
-/// The number of requests in a minute, which may be the current one.
+/// The number of requests in one minute. That minute may have ended since.
 struct Count {
     minute: Minute,
     requests: u32,
@@ -197,9 +198,10 @@ impl Measurements {
         }
     }
 
-    /// Merges the separate counters into the buffered series. Each shard of counters stays locked
-    /// until its counts are merged, because a concurrent reader would otherwise find them in
-    /// neither place.
+    /// Merges the request counters and the latencies into the buffered series.
+    ///
+    /// Each shard of counters stays locked until its counts are merged, because a concurrent reader
+    /// would otherwise find them in neither place.
     pub fn merge_counters(&self) {
         for mut shard in self.requests.shards() {
             for (request, count) in shard.drain() {

@@ -14,9 +14,11 @@ pub const FLUSH_ENTRIES_MIN: usize = 2_048;
 /// for new entries.
 pub const SHARD_ENTRIES_DEFERRED_MAX: usize = 8_192;
 
-/// With a journal, only a buffer of up to this size is stored whole.
+/// On a server with a backup journal, a flush stores the whole buffer of last uses only if it has
+/// at most this many entries.
 pub(super) const JOURNALED_ENTRIES_MAX: usize = 16;
-/// With a journal and a larger buffer, only one in this many flushes stores a shard.
+/// With a journal and more than `JOURNALED_ENTRIES_MAX` buffered uses, only one in this many
+/// flushes gives a shard its turn.
 const JOURNALED_FLUSHES_PER_TURN: usize = 7;
 
 /// The memory of a buffered series that is stored each minute.

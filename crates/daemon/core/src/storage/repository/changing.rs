@@ -1,5 +1,5 @@
-//! Tracks the changes in progress. A change lasts from before its commit until the caches are
-//! invalidated.
+//! Tracks the commits in progress. Here a *change* is one commit: it begins before the store is
+//! written, and ends once the cached records that it replaces are invalidated.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -28,11 +28,11 @@ pub(super) enum Change {
 }
 
 /// The cached counts.
-// INVARIANT: a cached count lacks only changes that began while it was cached. Each count has a
-// unique number. A change remembers the number of the count that was cached when the change began,
-// and is applied at its end if that count is still cached. Any other change invalidates the count
-// when it ends. That also invalidates a count whose scan is still running, because the scan may or
-// may not have seen the change.
+// INVARIANT: a cached count lacks only changes that began while it was cached and have not ended.
+// Each cache entry has a unique ID, `Count::number`. When a change begins, it remembers the ID of
+// the entry, if the entry's scan has finished. When the change ends, it updates the entry if that
+// still has the remembered ID, and otherwise invalidates the entry. That also invalidates a count
+// whose scan is still running, because the scan may or may not have seen the change.
 #[derive(Default)]
 pub(super) struct Counts {
     known: Mutex<Known>,
@@ -51,8 +51,8 @@ struct Count {
     entities: Option<usize>,
 }
 
-/// The count changes of one commit. Dropping it invalidates those counts, unless the commit's
-/// outcome was reported.
+/// The effects of one commit on the counts. Dropping this without calling `committed` or
+/// `conflicted` invalidates the affected counts, because the commit's outcome is unknown.
 pub(super) struct Recount<'c> {
     counts: &'c Counts,
     changes: Vec<(Counted, Change, Option<u64>)>,

@@ -1,6 +1,6 @@
 //! Tracks damaged records (docs/design/sealed-store.md#damaged-records). Every read that finds one
-//! notes it for the condition `record_damaged`, so work that spans accounts can skip it and
-//! continue.
+//! notes it, and the health condition `record_damaged` reports it. Work that spans accounts can
+//! therefore skip the record without hiding the damage.
 //!
 //! INVARIANT: a skipped record is not absent. Code that grants, signs or deletes something because
 //! a list lacks a record uses [`Repository::list`], or checks [`Readable::skipped`].
@@ -20,7 +20,8 @@ use crate::storage::records::{Record, Stored};
 use crate::storage::scan::{self, Listed, RECORDS_AT_ONCE};
 use crate::threads::sharded::locked;
 
-/// The most bytes of a name's component that are shown: the longest name of a secret.
+/// The most bytes of each component of a record's name that a report of damage shows. It is the
+/// length of the longest name of a secret.
 const SHOWN_BYTES_MAX: usize = 512;
 
 /// The readable records of a list, or of one of its pages.
@@ -37,7 +38,8 @@ pub struct Readable<R> {
 pub(super) struct Damage {
     /// The first [`OCCURRENCES_MAX`] damaged records that this node has found, by stored key.
     rows: Mutex<BTreeMap<Vec<u8>, Damaged>>,
-    /// Held during a search for names, so that a second caller sees its result.
+    /// Held while `identify_damage` searches for the names of damaged records, so that a concurrent
+    /// caller waits for the result of that search.
     searching: tokio::sync::Mutex<()>,
 }
 

@@ -1,5 +1,5 @@
-//! Encodes the authorization messages of denied calls. They are encrypted, have a fixed length, and
-//! are not stored.
+//! Encodes the *authorization message* of a denied call: an opaque text that tells why the call was
+//! denied. Messages are encrypted, have a fixed length, and are not stored.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

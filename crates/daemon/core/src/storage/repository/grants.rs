@@ -21,8 +21,8 @@ use crate::threads::aside;
 /// The purpose label that the encryption of grant tokens is bound to.
 const TOKEN_PURPOSE: &[u8] = b"grant token";
 
-/// The version of a record that is written only once. This applies to all records of a grant except
-/// the count.
+/// The version of a record that is written only once. That is true of a grant's record and its
+/// index entries, but not of the record that counts a key's grants.
 const ONLY_VERSION: u64 = 1;
 
 /// A grantee's grants on a key are cached only up to this number and this total size.
@@ -120,8 +120,8 @@ impl Repository {
     }
 
     /// Returns the grant on `key` with this name and these terms, or `None` if there is none or the
-    /// terms have no name. The id of a named grant is derived from its terms, but grants from
-    /// earlier releases have random ids, so only the index finds those.
+    /// terms have no name. The id of a named grant is derived from its terms. Grants from earlier
+    /// releases have random ids, so the index of named grants is read first.
     pub fn named_grant(
         &self,
         key: &KeyName,
@@ -346,7 +346,8 @@ impl Repository {
         Ok(changes)
     }
 
-    /// Adds the readable grants that predate the index by grantee to that index.
+    /// Adds each readable grant to the index of grants by grantee, if it is missing there because
+    /// it is older than that index.
     pub async fn index_grantees(&self) -> Result<(), Failure> {
         let mut after = None;
         loop {
@@ -450,8 +451,8 @@ fn named_grant_store_name(key: &KeyName, terms: &GrantTerms) -> Option<Name> {
     ))
 }
 
-/// Returns the grant's entry in the index by retiring principal. Services are not indexed, because
-/// they have no account.
+/// Returns the grant's entry in the index by retiring principal. Returns `None` if the grant has no
+/// retiring principal, or if that principal is an AWS service, which has no account.
 fn retirable_store_name(grant: &GrantRecord) -> Option<Name> {
     let party = grant.terms.retiring.as_ref()?;
     let retiring = Retiring {

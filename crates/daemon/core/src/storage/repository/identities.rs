@@ -288,7 +288,7 @@ impl Repository {
         found.ok_or_else(|| Cause::Invariant("the cache of guardrails has no entry").into())
     }
 
-    /// Returns the audit strictness of an account.
+    /// Returns whether the record of an account asks for strict audit logging.
     pub fn strictness(&self, account: &AccountId) -> Result<Strictness, Failure> {
         let found = cached(&self.entities.strictness, account, || {
             let record = self.account(account)?;
@@ -323,7 +323,7 @@ impl Repository {
         self.list(table(R::KIND), &[account.as_str().as_bytes()], after, limit)
     }
 
-    /// Returns a page of the records of all accounts.
+    /// Returns a page of the entities of one kind in all accounts.
     pub fn list_all_entities<R: EntityRecord>(
         &self,
         after: Option<&Cursor>,
@@ -432,7 +432,8 @@ impl Changes {
             .touching(Invalidation::Entity(InvalidatedEntity::Account(account.id)))
     }
 
-    /// Returns the entities of one kind that these changes write. They have no version yet.
+    /// Returns the entities of one kind that these changes write. They are not committed yet, so
+    /// their `version` is 0.
     pub(crate) fn written_entities<R: EntityRecord>(&self) -> Result<Vec<Stored<R>>, Unreadable> {
         let written = self.transaction.written(table(R::KIND));
         written

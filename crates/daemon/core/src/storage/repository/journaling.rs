@@ -1,8 +1,8 @@
 //! Copies key material to the backup journal before it is committed, and revocations before they are
 //! acknowledged (docs/design/journal.md).
 //!
-//! Key material is copied as an *intent*: the commit itself, which every journal file includes
-//! until the commit is made.
+//! Key material is copied as an *intent*: a copy of a commit that has not been made yet. Every
+//! journal file includes the intent until that commit is made.
 
 use std::sync::Arc;
 
@@ -51,7 +51,8 @@ impl Repository {
         self.journal.get_or_init(|| Arc::clone(journal));
     }
 
-    /// Makes these the records of a serving standby. Call it before anything else uses them.
+    /// Marks this repository as that of a serving standby, which answers calls but changes nothing.
+    /// Call it before anything else uses the repository.
     pub fn follow(&self, following: &Arc<Following>) {
         self.following.get_or_init(|| Arc::clone(following));
     }
@@ -114,17 +115,18 @@ impl Repository {
         let mut restrictions = Activity::Lead.forbidden_by().iter();
         !restrictions.any(|restriction| match restriction {
             Restriction::Sealed => false,
-            // A server that has just seen a standby's promotion stays the writer until the
-            // promotion is in its store, because the writer is what records it there.
+            // A server that has just seen a standby's promotion remains the journal's writer until
+            // its own store records the promotion, because the task that writes the journal makes
+            // that commit.
             Restriction::Superseded => self.has_stored_promotion(),
             other => self.is(*other),
         })
     }
 
     /// Returns whether this server journals its changes although it is on hold. That applies to a
-    /// single server that has caught up with its journal without an operator. It continues the
-    /// journal in a separate folder of the backup target, unless it turns out to be a copy or
-    /// another server continues the journal.
+    /// single server whose store was behind its journal, and that has applied the missing changes
+    /// without an operator. Such a server continues the journal in a separate folder of the backup
+    /// target. It stops if it turns out to be a copy, or if another server continues the journal.
     pub fn journals_hold(&self) -> bool {
         self.hold_cause() == Some(HoldCause::CaughtUp)
             && self.has_journal()
@@ -135,12 +137,13 @@ impl Repository {
 
     /// Returns whether this server's commits are copied to the journal.
     pub(super) fn copies_changes(&self) -> bool {
-        // Check the hold first. In the other order, a hold that ends between the two checks would
-        // make both false.
+        // Call `journals_hold` first. In the other order, a hold that ends between the two calls
+        // would make both return false.
         self.journals_hold() || self.writes_journal()
     }
 
-    /// Waits briefly until the journal has all earlier commits and the present `hsm.seal`.
+    /// Waits briefly until the journal has all earlier commits and the present `hsm.seal`, the file
+    /// with the encrypted root key and domain keys.
     pub async fn flush_journal(&self) {
         if let Some(journal) = self.journal.get()
             && (self.writes_journal() || (self.journals_hold() && self.owns_span()))
@@ -164,19 +167,19 @@ impl Repository {
     ///
     /// # Errors
     /// Fails if a standby has taken over without the revocation. It is not an error if the backup
-    /// target fails, or if another history is live in it. Both cases are reported to
-    /// [`uncopied::watch`] instead.
+    /// target fails, or if a recovery from it would choose another history than this server's. Both
+    /// cases are reported to [`uncopied::watch`] instead.
     pub async fn copy_revocation(&self) -> Result<(), Failure> {
         let Some(journal) = self.journal.get() else {
             return Ok(());
         };
         // Boxed, so that it does not enlarge the future of every call.
         if self.copies_changes() && Box::pin(flush(journal)).await {
-            // If another history is live, a recovery would ignore this copy, so report the
-            // revocation as uncopied. It is not added to the journal's count of uncopied
-            // revocations. That count is cleared when a later journal file is stored, but no file
-            // of this history would make a recovery see the revocation. `resume` lists such
-            // revocations instead.
+            // If a recovery would choose another history in the backup target, it would ignore the
+            // file that was just stored, so report the revocation as uncopied. Do not add it to the
+            // journal's count of uncopied revocations: storing the next journal file would clear
+            // that count, although a recovery would ignore that file too. `strongroom resume` lists
+            // such revocations instead.
             if journal.is_passed_over() {
                 uncopied::note();
             }
@@ -200,8 +203,9 @@ impl Repository {
         }
     }
 
-    /// Returns one row for each commit of key material that version 0.7.0 or an earlier one has
-    /// accepted without a copy, and that the journal may still lack.
+    /// Returns the rows of `Table::Uncopied`. Version 0.7.0 and earlier ones wrote such a row when
+    /// they committed key material without copying it to the journal. The journal may still lack
+    /// those commits.
     pub fn uncopied(&self) -> Result<Vec<Cursor>, Failure> {
         let mut rows = Vec::new();
         loop {
@@ -231,8 +235,10 @@ impl Repository {
         }
     }
 
-    /// Removes `rows` of [`Self::uncopied`]. They must have been listed before the snapshot of a
-    /// journal file that is now stored, so that the file contains their commits.
+    /// Removes `rows` of [`Self::uncopied`].
+    ///
+    /// First list the rows, then take the snapshot for a journal file, and call this once that file
+    /// is stored. The file then contains the commits that the rows stand for.
     pub async fn forget_uncopied(&self, rows: &[Cursor]) -> Result<(), Failure> {
         for rows in rows.chunks(REMOVED_ROWS_MAX) {
             let mut changes = Changes::default().using_reserve();

@@ -52,7 +52,7 @@ impl KeyStoreName {
         .map(str::as_bytes)
     }
 
-    /// Returns the name of the store's record.
+    /// Returns the name under which the database keeps the custom key store's own record.
     pub fn store_name(&self) -> Name {
         Name::new(Table::KeyStores, &self.components())
     }

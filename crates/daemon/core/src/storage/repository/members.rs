@@ -48,7 +48,7 @@ impl Repository {
         cached_erased(&self.secrets, name, read)
     }
 
-    /// Adds `bytes` to the weight of a cached secret that has grown in place.
+    /// Tells the cache that a cached secret has grown in place, and takes `bytes` more memory.
     pub fn grow_cached_secret(&self, name: &SecretName, bytes: usize) {
         self.secrets.grow(name, bytes);
     }

@@ -1,5 +1,6 @@
-//! The repository on a node of a cluster. Each commit carries a note that lists the cached records
-//! it replaces, because the stored keys are hashes, which cannot be mapped to cache entries.
+//! The repository on a node of a cluster. Each commit carries a *note*, which tells the other nodes
+//! which cache entries to invalidate. They cannot derive that from the commit itself, because its
+//! stored keys are hashes.
 
 use std::sync::Arc;
 
@@ -27,7 +28,8 @@ struct Store {
     writes: Vec<(ByteVec, Option<u64>, Option<ByteVec>)>,
     #[n(2)]
     note: ByteVec,
-    /// See [`Changes::using_reserve`].
+    /// Whether the commit may use the space that is reserved for revoking access. See
+    /// [`Changes::using_reserve`].
     #[n(3)]
     uses_reserve: bool,
 }
@@ -52,7 +54,8 @@ enum Stored {
 
 impl Message for Store {
     const KIND: &'static str = "store";
-    /// The outcome, and the leader's index after the commit.
+    /// The outcome, and the index of the leader's latest commit, up to which the asking node then
+    /// catches up. `None` if the node that was asked does not lead.
     type Reply = Option<(Stored, u64)>;
 }
 
@@ -117,7 +120,8 @@ impl Store {
 }
 
 impl Repository {
-    /// Makes these the records of a node. Call it before anything else uses them.
+    /// Makes this the repository of a node in the cluster `nodes`. Call it before anything else
+    /// uses the repository.
     pub fn join(&self, nodes: &Arc<Nodes>) {
         let weak = Arc::downgrade(self.nodes.get_or_init(|| Arc::clone(nodes)));
         nodes.handle(move |_, store: Store| {
@@ -146,7 +150,8 @@ impl Repository {
         let commit = self.store.seal_transaction(changes.transaction)?;
         commit.check_limits()?;
         let store = Store::of(commit, note(&changes.touched), changes.uses_reserve);
-        // Dropping this invalidates the affected counts.
+        // Dropping this invalidates the cached counts of users, buckets and so on that the commit
+        // affects.
         let _recount = self.counts.begin(&changes.recounted);
         let (stored, index) = nodes.ask_leader(&store).await?;
         let has_caught_up = nodes.catch_up(index).await;

@@ -38,17 +38,16 @@ pub(crate) struct Gate {
     /// The kind of hold, if any, that the last successful read of the hold found. The outer `None`
     /// means that no read has succeeded yet.
     last_hold: Mutex<Option<Option<Restriction>>>,
-    /// Whether the last read of the hold found [`Restriction::Behind`]. Every call checks that
-    /// restriction, and while this flag is false the check need not read the store. The timers
-    /// refresh the flag twice a second.
+    /// Whether the last read of the hold found [`Restriction::Behind`]: the store is behind its
+    /// journal. Every call checks that restriction, and while this flag is false the check need not
+    /// read the store. The timers refresh the flag twice a second.
     was_behind: AtomicBool,
     is_cut_off: AtomicBool,
     /// Grows whenever the [`JournalRecord`] may have changed.
     lineage_changes: AtomicU64,
-    /// Caches that the [`JournalRecord`] showed no promotion: one more than the value that
-    /// `lineage_changes` had at that read. Until `lineage_changes` grows, calls need not read the
-    /// record again. One is added because both counters start at zero, which must not look as if
-    /// the record had been read.
+    /// Set to `lineage_changes + 1` when a read of the [`JournalRecord`] finds no promotion. Until
+    /// `lineage_changes` grows, calls need not read the record again. One is added because both
+    /// counters start at zero, which must not look as if the record had been read.
     unpromoted_at: AtomicU64,
     has_seen_promotion: AtomicBool,
     /// Whether the journal has shown, since the unsealing, that no standby was promoted.
@@ -63,7 +62,7 @@ pub(crate) struct Gate {
     target_check: Mutex<Option<TargetCheck>>,
 }
 
-/// The last search for a competing history.
+/// The last search of the backup target for a history that competes with this server's.
 #[derive(Clone, Copy)]
 struct TargetCheck {
     /// The term in which the search began, or `None` before the first search.
@@ -181,8 +180,9 @@ impl Repository {
     /// that makes backups but has no journal needs this search. `term` is the term in which the
     /// search began.
     ///
-    /// Such a server first calls this with `None` when it is unsealed, before any search. From that
-    /// call on, a leader destroys nothing unless the recorded search began in its present term.
+    /// When such a server is unsealed, it calls this with `None` as the `term`, before any search.
+    /// From that call on, a leader destroys nothing unless the recorded search began in its present
+    /// term.
     pub fn set_target_check(&self, term: Option<u64>, has_other_history: bool) {
         *locked(&self.gate.target_check) = Some(TargetCheck {
             term,
@@ -211,8 +211,9 @@ impl Repository {
         self.read_hold().ok()??.cause
     }
 
-    /// Returns the history that this server began without an operator, if it is in one. It does
-    /// that when it cannot find the end of its journal, or when its data folder was moved.
+    /// Returns the server's *branch*, if it has one: a new history that it began without an
+    /// operator. A server begins one when it cannot find the end of its journal, or when its data
+    /// folder was moved.
     pub fn branch(&self) -> Result<Option<Branch>, Failure> {
         let stored = self.read::<JournalRecord>(&JournalRecord::name())?;
         Ok(stored.and_then(|stored| stored.record.branch))
@@ -245,9 +246,9 @@ impl Repository {
         Ok(self.branch()?.is_some_and(|it| it.lacks_journal_end()))
     }
 
-    /// Returns the kind of the hold, or `None` if the server is not on hold. If the record of the
-    /// hold is unreadable, the last successful read counts. Without such a read, the server is on
-    /// hold.
+    /// Returns the kind of the hold, or `None` if the server is not on hold. If the `RestoreRecord`
+    /// is unreadable, returns the result of the last successful read. If no read has succeeded yet,
+    /// the server is taken to be on hold.
     pub(crate) fn hold(&self) -> Option<Restriction> {
         let read = self.read_hold();
         let mut last = locked(&self.gate.last_hold);

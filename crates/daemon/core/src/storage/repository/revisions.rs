@@ -91,7 +91,8 @@ impl Revisions {
 mod tests {
     use super::{CHANGES_MAX, Revisions};
 
-    /// Returns the members of the group "a" that `change` adds after an earlier change.
+    /// Returns the members of the group "a" that are reported as changed by `change`. The group
+    /// also changes before and after `change`, and those members must not be reported.
     fn members_after(change: impl Fn(&Revisions)) -> Option<Vec<Vec<u8>>> {
         let revisions = Revisions::default();
         revisions.increment("a", Some(&[0]));

@@ -133,7 +133,7 @@ pub struct Series {
     pub account: AccountId,
     pub region: Region,
     pub metric: MetricKind,
-    /// The dimensions, each once and in their order.
+    /// The dimensions, sorted and without duplicates.
     pub dimensions: Vec<DimensionRecord>,
     /// The name, if the metric is [`MetricKind::Custom`].
     pub custom: Option<CustomName>,
@@ -200,7 +200,7 @@ impl Series {
         }
     }
 
-    /// The series of `key`.
+    /// Returns the series of `metric` with these `dimensions` in the account and Region of `key`.
     pub fn new(key: &KeyName, metric: MetricKind, dimensions: Vec<DimensionRecord>) -> Self {
         Self::in_region(key.account, &key.region, metric, dimensions)
     }

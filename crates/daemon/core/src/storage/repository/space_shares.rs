@@ -3,8 +3,8 @@
 //! leader.
 //!
 //! INVARIANT: work for an account reserves all its space before its first commit, including the
-//! space of the copies that later commits write. The work is therefore refused as a whole or not at
-//! all. If it fails, the reservation is refunded.
+//! space that its later commits need (see `Changes::causing_copies`). The work is therefore refused
+//! as a whole or not at all. If it fails, the reservation is refunded.
 
 mod ledger;
 
@@ -117,7 +117,8 @@ impl Repository {
         Ok(Reservation(Some(Box::new((shares, *term, charge)))))
     }
 
-    /// Stores the counts if this node leads and they have changed.
+    /// Stores how many bytes each account has written, if this node leads and those counts have
+    /// changed. Does nothing if etcd's reserve is used up.
     pub(crate) async fn store_space_shares(&self) -> Result<(), Failure> {
         let Some(record) = self.current_ledger().map(|guard| guard.1.to_record()) else {
             return Ok(());

@@ -20,8 +20,8 @@ use crate::storage::records::lineage::Progress;
 use crate::storage::records::restores::JournalRecord;
 use crate::threads::sharded::locked;
 
-/// The position at which the open spans of an earlier process ended, while the [`JournalRecord`]
-/// does not have that end yet.
+/// The position in the store at which an earlier server process stopped, leaving its spans open. It
+/// is *pending* until it is written to the [`JournalRecord`] as the end of those spans.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct PendingEnd {
     /// The version of the [`JournalRecord`] that has these spans.
@@ -94,7 +94,9 @@ impl Repository {
     }
 
     /// Begins a span, and returns its ID. In a cluster, the commit proves that this node leads.
-    /// `edit` is applied after the earlier spans are closed, and the span `needed` is never pruned.
+    ///
+    /// `edit` is applied after the earlier spans are closed. If old spans are pruned from the
+    /// lineage, the span with the ID `needed` is kept.
     pub async fn begin_span(
         &self,
         needed: Option<u64>,
@@ -143,8 +145,9 @@ impl Repository {
         Ok(())
     }
 
-    /// Makes a commit in this process's span before `hsm.seal` is replaced. A new `hsm.seal` is a
-    /// change too, but is not in the store, so without this commit the lineage would not show it.
+    /// Makes a commit in this process's span before `hsm.seal`, the file with the encrypted root
+    /// key and domain keys, is replaced. A new `hsm.seal` is a change too, but is not in the store,
+    /// so without this commit the lineage would not show it.
     pub(crate) async fn announce_seal_change(&self) -> Result<(), Failure> {
         self.check(Activity::Change)?;
         self.ensure_span().await?;

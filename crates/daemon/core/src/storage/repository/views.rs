@@ -42,7 +42,8 @@ pub enum Changed<'n> {
     Key(&'n KeyName),
     Secret(&'n SecretName),
     Role(&'n EntityName),
-    /// The group and the member of [`Changes::indexing`](super::Changes::indexing).
+    /// A record that is identified by the names of its group and of itself within the group, as
+    /// passed to [`Changes::indexing`](super::Changes::indexing).
     Member(&'n str, &'n [u8]),
 }
 

@@ -1,5 +1,5 @@
-//! Accounts for the memory of the current request's body, which is charged to a party before the
-//! call waits.
+//! Accounts for the memory of the current request's body, which is charged to a party, usually the
+//! caller's account, before the call waits.
 //!
 //! A listener receives bodies into memory that all clients share, because it does not know their
 //! senders yet. A call that kept that memory while it waited would block the requests of other

@@ -75,7 +75,7 @@ pub(super) struct Limits {
 }
 
 impl Resource {
-    /// Every resource, in the order of its counters.
+    /// Every resource, in the order of the variants, which is also the order of their counters.
     pub const ALL: [Self; 14] = [
         Self::Workers,
         Self::PrivateKeys,

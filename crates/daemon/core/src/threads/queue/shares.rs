@@ -67,7 +67,7 @@ impl Party {
         matches!(self, Self::Revocations(_) | Self::Server)
     }
 
-    /// Returns whether the parties are different clients.
+    /// Returns whether the parties are different clients. `Server` competes with nobody.
     fn competes_with(self, other: Self) -> bool {
         use Party::{Account, Anonymous, Revocations, Server};
         match (self, other) {
@@ -94,8 +94,8 @@ impl Share {
         self.running + self.waiters.len()
     }
 
-    /// Returns whether its next turn bypasses the limit. Such a turn occupies no slot, so it cannot
-    /// starve other parties.
+    /// Returns whether the party's next turn starts even if no slot is free. Such a turn occupies
+    /// no slot, so it cannot starve other parties.
     fn bypasses_limit(&self) -> bool {
         self.running == 0 && self.party.is_urgent()
     }

@@ -14,7 +14,8 @@ const REJECTION_MIN: Duration = Duration::from_secs(5);
 const REJECTION_MAX: Duration = Duration::from_secs(10 * 60);
 /// Keeps a mistaken `Retry-After` from silencing a webhook for days.
 const REQUESTED_MAX: Duration = Duration::from_secs(60 * 60);
-/// How long after the start of a pause the skipped attempts do not count as further failures.
+/// For this long after a pause begins, `Webhooks::is_pausing` tells callers to skip their attempts,
+/// so that those do not count as further failures.
 const RECENT: Duration = Duration::from_secs(60);
 const MONTHS: [&str; 12] = [
     "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",

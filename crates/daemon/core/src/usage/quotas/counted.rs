@@ -1,6 +1,6 @@
-//! Counts calls in fixed windows of one second, the unit in which AWS states its quotas. Unlike a
-//! token bucket, a quota of 5 always admits 5 calls, which is easy to test against, and an idle
-//! account needs no state.
+//! Counts calls in fixed windows of one second, the unit in which AWS states its quotas. Unlike
+//! with a token bucket, a quota of 5 admits exactly 5 calls in each window, which is easy to test
+//! against. An idle account also needs no state.
 
 use std::collections::HashMap;
 use std::hash::Hash;

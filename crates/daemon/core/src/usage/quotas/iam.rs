@@ -34,7 +34,7 @@ macro_rules! quotas {
     };
 }
 
-/// All adjustable quotas. The quota of users is adjustable only here: AWS never raises it.
+/// All adjustable quotas. The quota of users is adjustable only in Strongroom: AWS never raises it.
 const ALL: &[Quota] = quotas! {
     "users" "UsersPerAccount" Some(Key::UsersQuota), 5_000 10_000;
     "groups" "GroupsPerAccount" Some(Key::GroupsQuota), 300 500;

@@ -92,8 +92,8 @@ impl Resources {
 pub(super) struct Keys(Sharded<CountScope, Known>);
 
 /// An account, a Region, and the leader's term of office in which their keys were counted. The term
-/// is 0 on a single server. In a cluster it discards the count once another leader may have created
-/// keys.
+/// is 0 on a single server. In a cluster, a new term does not find the earlier counts, which lack
+/// any keys that another leader has created meanwhile.
 type CountScope = (AccountId, Region, u64);
 
 #[derive(Clone, Copy)]
@@ -152,8 +152,8 @@ impl Keys {
         (now.since(known.at) < FULL_TIME).then_some(false)
     }
 
-    /// Caches a count that ran from `began` to `at`. If another task has cached a count meanwhile,
-    /// that count stays, because it includes later reservations.
+    /// Caches the number of keys that a scan from `began` to `at` has counted. If another task has
+    /// cached a count meanwhile, that count stays, because it includes later reservations.
     fn note(&self, home: &CountScope, counted: u32, (began, at): (UnixMillis, UnixMillis)) {
         let mut shard = self.0.shard(home);
         if shard.get(home).is_some_and(|known| known.at >= began) {

@@ -145,8 +145,9 @@ fn is_per_key(metric: MetricKind) -> bool {
     )
 }
 
-/// Stores `samples` before it returns. They belong to custom metrics of `account`, which are never in
-/// the buffer. Many series take several commits, and a failure does not undo the earlier ones.
+/// Writes `samples` of the custom metrics of `account` straight to the store, because custom
+/// metrics are never buffered. Many series take several commits, and a failure does not undo the
+/// earlier ones.
 pub async fn store_directly(
     state: &State,
     measurements: &Measurements,

@@ -106,7 +106,7 @@ impl SampleBuffer {
     }
 }
 
-/// Returns the lower bound of the series of an account in a Region.
+/// Returns a series that sorts before all others of an account in a Region.
 fn least(account: &AccountId, region: &Region) -> Series {
     Series::in_region(*account, region, MetricKind::SuccessfulRequest, Vec::new())
 }

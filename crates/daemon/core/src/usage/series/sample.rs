@@ -85,8 +85,8 @@ impl Sample {
         (self.count > 0).then_some(self)
     }
 
-    /// Computes a statistic. As in AWS, there are no percentiles if a value is negative or is
-    /// known only as part of a statistic set.
+    /// Computes a statistic. As in AWS, there are no percentiles if a value is negative, or is
+    /// known only as part of a statistic set (a count, sum, minimum and maximum).
     pub fn statistic(&self, statistic: Statistic) -> Option<f64> {
         let count = self.count as f64;
         match statistic {

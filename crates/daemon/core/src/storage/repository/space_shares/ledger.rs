@@ -1,9 +1,10 @@
-//! Rations the last of etcd's space. An account may write only while its total is no greater than
-//! the space that then remains free for others. That amount is the account's *share*.
+//! Rations the last of etcd's space. An account may write only if the total of its counted writes,
+//! including the new one, is no greater than the space that would remain free for others. The most
+//! that it may write in this way is the account's *share*.
 //!
 //! The ledger counts writes instead of stored records, because old revisions take space too.
-//! Counting starts at [`RATIONED_PERCENT`], and the counts are discarded when the usage falls below
-//! that.
+//! Counting starts when etcd's usage reaches [`RATIONED_PERCENT`] of its quota, and the counts are
+//! discarded when the usage falls below that.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,13 +24,14 @@ const STORED_ACCOUNTS_MAX: usize = 256;
 /// Stored counts are rounded down to a multiple of this, so that most writes do not change the
 /// stored counts, which would take another commit.
 const STORED_UNIT_BYTES: u64 = 16 << 10;
-/// The period in which throttled changes may write one percent of the quota.
+/// In each period of this length, an account that has used up its share may write one percent of
+/// etcd's quota with changes of the kind `Overdraft::Throttled`.
 const THROTTLING_PERIOD: Duration = Duration::from_secs(60);
 
-/// All sizes are in bytes.
+/// The usage of etcd, and the counted writes of each account. All sizes are in bytes.
 #[derive(Default)]
 pub(super) struct Ledger {
-    /// One percent of the quota.
+    /// One percent of etcd's quota.
     percent: u64,
     measured: u64,
     /// The estimated growth since the last measurement. Without this estimate, a burst of writes
@@ -98,7 +100,7 @@ impl Ledger {
         SpaceSharesRecord { accounts }
     }
 
-    /// Takes note of the latest measurement.
+    /// Takes note of the latest measurement of etcd's usage.
     pub(super) fn observe(&mut self, usage: SharedUsage) {
         self.percent = usage.quota_bytes / 100;
         if usage.used_bytes != self.measured {
