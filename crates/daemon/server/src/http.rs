@@ -67,9 +67,9 @@ pub use gateway::Gateway;
 pub(crate) const BODY_BYTES_MAX: usize = 1 << 20;
 pub(crate) const HEADERS_MAX: usize = 64;
 pub(crate) const HEADER_BYTES_MAX: usize = 32 << 10;
-/// hyper's own header limits, which exceed ours. A request that exceeds only our limits gets an
-/// error message, while a request that exceeds hyper's gets only a status code. hyper parses this
-/// many headers without allocating.
+/// The header limits that hyper enforces, which exceed ours. A request that exceeds only our limits
+/// gets an error message, while a request that exceeds hyper's gets only a status code. hyper
+/// parses up to 100 headers without allocating.
 const HEADERS_READ_MAX: usize = 100;
 const HEADER_BYTES_READ_MAX: usize = 2 * HEADER_BYTES_MAX;
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 32;
@@ -591,7 +591,7 @@ async fn respond(
         && let Some(rejection) = unsupported::rejection(&shared.server, &request)
     {
         let discarding = tokio::time::timeout(RECEIVE_TIME_MAX, unsupported::discard(request));
-        // A client that is too slow gets the same error.
+        // A client that does not finish its upload in time still gets `rejection`.
         let _ = Box::pin(discarding).await;
         return Ok(rejection);
     }

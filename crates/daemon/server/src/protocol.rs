@@ -342,8 +342,8 @@ fn record_report<T: serde::de::DeserializeOwned>(
     (StatusCode::OK, b"null".to_vec())
 }
 
-/// Builds the reply for `answer`. A request that was rejected before it became a call is counted
-/// and logged.
+/// Builds the reply for `answer`. A request that was rejected before it became a call (an
+/// authenticated request for a known operation) is counted and logged.
 pub(crate) fn reply(
     server: &Server,
     form: &ReplyForm,

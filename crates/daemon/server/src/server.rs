@@ -138,7 +138,7 @@ pub struct Options {
     pub node: Option<NodeOptions>,
     /// The tamper sensors, and the response to their alarm.
     pub tamper: TamperOptions,
-    /// The backup schedule. Its target also holds the journal.
+    /// The backup schedule. Its backup target also holds the journal.
     pub backups: Option<Schedule>,
 }
 
@@ -170,7 +170,7 @@ pub struct Parts {
     pub node: Option<NodeOptions>,
     /// The tamper sensors, and the response to their alarm.
     pub tamper: TamperOptions,
-    /// The backup schedule. Its target also holds the journal.
+    /// The backup schedule. Its backup target also holds the journal.
     pub backups: Option<Schedule>,
     /// Whether the server runs its timers and background jobs. A simulation drives them itself.
     pub runs_jobs: bool,
@@ -307,7 +307,8 @@ pub struct Server {
     closed: AtomicBool,
 }
 
-/// Flushes the records that are pending in memory, and gives up on key usage after `time`.
+/// Stores the records that are pending in memory. It stops trying to store the last uses of keys
+/// after `time`.
 async fn settle_within(core: &Arc<Core>, time: Duration) -> Result<(), Failure> {
     timers::settle_until(core, Deadline(Some(tokio::time::Instant::now() + time))).await
 }
@@ -889,8 +890,9 @@ impl Server {
         if let Err(failure) = core.records.initialize_version().await {
             tracing::warn!(%failure, "cannot initialize the stored version; see `strongroom status`");
         }
-        // If the hold of a restored server cannot be stored, its marker file keeps the server on
-        // hold until the timers have retried.
+        // A restored server stays on hold until an operator resumes it. If the record of that hold
+        // cannot be stored, the file `restore-hold` keeps the server on hold until the timers have
+        // stored the record.
         if let Err(failure) = core.store_hold(server_events::put_hold).await {
             tracing::warn!(%failure, "cannot record the restore hold; retrying");
         }
@@ -961,8 +963,8 @@ impl Server {
         timers::start_jobs(core).await;
     }
 
-    /// Waits until the records from before the last sealing are closed. The new caches would miss a
-    /// commit that is still running on the old records.
+    /// Waits until nothing uses the `Core` from before the last sealing. The caches of a new `Core`
+    /// would miss a commit that is still running on the old one.
     async fn wait_for_previous(&self) -> Result<(), StartError> {
         let mut waited = Duration::ZERO;
         while self.previous().strong_count() > 0 {

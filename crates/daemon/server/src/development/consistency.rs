@@ -42,7 +42,7 @@ enum New {
 /// The state that callers see during the delay.
 struct Unseen {
     until: UnixMillis,
-    /// The alias's previous target.
+    /// The key that the alias named before the change, or `None` for a new alias.
     before: Option<KeyName>,
 }
 

@@ -118,7 +118,7 @@ impl Faults {
     }
 }
 
-/// Converts the four bytes of `drawn` at offset `place` to a number in `[0, 1)`.
+/// Converts the four random bytes of `drawn` at offset `place` to a number in `[0, 1)`.
 fn chance(drawn: &[u8], place: usize) -> f64 {
     let bytes = drawn.get(place..).and_then(<[u8]>::first_chunk);
     let number = u32::from_le_bytes(bytes.copied().unwrap_or_default());

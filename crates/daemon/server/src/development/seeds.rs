@@ -68,7 +68,7 @@ pub struct People {
 
 /// A user.
 pub struct SeededUser {
-    /// Its position in the file, for error messages.
+    /// Its position in the seed file, for error messages.
     pub place: String,
     /// The name.
     pub name: String,
@@ -82,7 +82,7 @@ pub struct SeededUser {
 
 /// An access key.
 pub struct SeededAccessKey {
-    /// Its position in the file, for error messages.
+    /// Its position in the seed file, for error messages.
     pub place: String,
     /// Its id and secret.
     pub chosen: Arc<ChosenAccessKey>,
@@ -90,7 +90,7 @@ pub struct SeededAccessKey {
 
 /// A KMS key.
 pub struct SeededKey {
-    /// Its position in the file, for error messages.
+    /// Its position in the seed file, for error messages.
     pub place: String,
     /// Its account, Region and ID.
     pub name: KeyName,
@@ -107,7 +107,7 @@ pub struct SeededKey {
 
 /// A secret.
 pub struct SeededSecret {
-    /// Its position in the file, for error messages.
+    /// Its position in the seed file, for error messages.
     pub place: String,
     /// The owning account.
     pub account: AccountId,
@@ -123,7 +123,7 @@ pub struct SeededSecret {
 
 /// A parameter.
 pub struct SeededParameter {
-    /// Its position in the file, for error messages.
+    /// Its position in the seed file, for error messages.
     pub place: String,
     /// Its account, Region and name.
     pub name: ParameterName,

@@ -4,7 +4,8 @@ use strongroom_base::UnixMillis;
 use strongroom_service_secretsmanager::records::secrets::RulesRecord;
 use strongroom_service_secretsmanager::schedule::Schedule;
 
-/// Returns the start and the end of the first window after `time`, if the schedule is valid.
+/// Returns the start and the end of a secret's first rotation window after `time`, if the rotation
+/// schedule is valid.
 pub fn next_window(
     expression: &str,
     duration: Option<&str>,

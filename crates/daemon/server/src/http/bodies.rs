@@ -17,9 +17,11 @@ use tokio::time::Instant;
 use super::BODY_BYTES_MAX;
 use super::faults::Fault;
 
-/// The memory limit for all arriving bodies, and separately for the bodies of running calls. A low
-/// memory limit of the process scales down this size, [`LONG_BODY_ROOM_BYTES`] and
-/// [`LONG_BODY_BYTES`].
+/// The memory limit for all bodies that are still arriving. The bodies of running calls have a
+/// second budget of the same size.
+///
+/// If the process has a low memory limit, this size, [`LONG_BODY_ROOM_BYTES`] and
+/// [`LONG_BODY_BYTES`] are scaled down.
 pub(crate) const BODY_ROOM_BYTES: usize = 256 << 20;
 /// The part of [`BODY_ROOM_BYTES`] for the bytes of a body beyond [`LONG_BODY_BYTES`]. Shorter
 /// bodies never wait for this part.
@@ -73,8 +75,9 @@ impl Bodies {
         Self::scaled(PKI_DIVISOR)
     }
 
-    /// Scales the budget to the memory limit. The threshold for long bodies shrinks in proportion,
-    /// so that filling the budget takes the same number of stalled bodies at any limit.
+    /// Scales the budget to the process's memory limit, and divides it by `divisor`. The threshold
+    /// for long bodies shrinks with the memory limit too, so that filling the budget takes the same
+    /// number of stalled bodies at any limit.
     fn scaled(divisor: usize) -> Self {
         let [all, long] =
             [BODY_ROOM_BYTES, LONG_BODY_ROOM_BYTES].map(|bytes| memory::scale(bytes) / divisor);
@@ -214,7 +217,8 @@ enum Room {
     Last(OwnedSemaphorePermit),
 }
 
-/// The end of the current interval, and the length of the body at its start.
+/// The end of the current interval of `PACE_TIME`, in which a long body must grow by `PACE_BYTES`,
+/// and the length of the body at the start of that interval.
 struct Pace {
     end: Instant,
     length: usize,

@@ -146,8 +146,9 @@ impl Console {
         if self.has_credentials && !authority.as_ref().is_some_and(is_rebinding_proof) {
             return reject(StatusCode::MISDIRECTED_REQUEST, UNKNOWN_HOST);
         }
-        // An S3 request counts only with an Authorization header, which a browser's navigation
-        // cannot carry. A navigation can carry the signature of a presigned URL.
+        // A request is treated as an S3 request only if it has an Authorization header, which a
+        // browser's navigation cannot carry. A signature in the URL is not enough, because a
+        // navigation to a presigned URL carries one.
         let is_s3 = headers.contains_key(AUTHORIZATION) && signing_name(uri, headers) == Some(S3);
         if !is_s3 && (method == Method::GET || method == Method::HEAD) {
             return self.file(uri.path());
@@ -220,7 +221,8 @@ fn authority<B>(request: &Request<B>) -> Option<Authority> {
     request.uri().authority().cloned().or_else(in_header)
 }
 
-/// Returns whether no DNS server can point this host at the listener (RFC 6761 §6.3).
+/// Returns whether the host is safe from DNS rebinding, because no DNS server decides its address
+/// (RFC 6761 §6.3).
 fn is_rebinding_proof(authority: &Authority) -> bool {
     let host = authority.host().to_ascii_lowercase();
     host == "localhost"

@@ -127,9 +127,12 @@ pub(super) fn response(reply: Reply) -> Response<Full<Bytes>> {
     response
 }
 
-/// Closes the connection after a server error from a cluster node or a superseded server, if it is
-/// not serving. Also closes it after any reply from a server that may be superseded. A client that
+/// Adds `Connection: close` to `response` if the client should try another server. A client that
 /// kept the connection would stay with this server, even through a load balancer.
+///
+/// That applies to a 5xx response while this server is not serving, if it is a cluster node or is
+/// superseded (another server has taken over from it). It also applies to every response while this
+/// server may be superseded.
 pub(super) fn close_if_unavailable<B>(server: &Server, mut response: Response<B>) -> Response<B> {
     let has_refused = response.status().is_server_error()
         && (server.is_node() || server.has_restriction(Restriction::Superseded))

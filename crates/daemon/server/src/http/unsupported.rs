@@ -53,8 +53,8 @@ pub(super) fn rejection<B>(server: &Server, request: &Request<B>) -> Option<Resp
 
 /// Discards a request body. Most clients finish an upload before they read the response.
 pub(super) async fn discard(request: Request<Incoming>) {
-    // The client is waiting for 100 Continue, which reading would send. That would invite the
-    // upload.
+    // A client that sent `Expect` is waiting for 100 Continue. Reading the body would make hyper
+    // send that status, and so invite an upload that is not wanted.
     if request.headers().contains_key(EXPECT) {
         return;
     }

@@ -233,9 +233,12 @@ async fn receive(body: Incoming) -> Result<Bytes, ErrorResponse> {
     }
 }
 
-/// Reports whether the server is ready, and ignores the state of the key stores. If a key store's
-/// crypto user is locked, it is locked on every node. The load balancer would then drop all nodes,
-/// and AWS KMS would get no response instead of the error that names the cause.
+/// Answers a load balancer's health check with whether the server is ready. The state of the key
+/// stores is deliberately ignored.
+///
+/// If a key store's crypto user is locked, it is locked on every node. A check of the key stores
+/// would make the load balancer drop all nodes, and AWS KMS would get no response instead of the
+/// error that names the cause.
 async fn ping(server: &Server) -> Response<Full<Bytes>> {
     let mut response = Response::default();
     if !server.obstacles().await.is_empty() {

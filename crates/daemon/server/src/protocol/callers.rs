@@ -134,8 +134,8 @@ impl<'r> Sent<'r> {
                 },
             )?;
         // Some services refuse user sessions, which come from GetSessionToken or GetFederationToken
-        // without MFA. These operations are exempt, because they reach only what a user session can
-        // already use through other services.
+        // without MFA. The operations below accept such sessions anyway, because they reach only
+        // what a user session can already use through other services.
         let serves_sessions = |op: &Op| {
             matches!(
                 op.name,

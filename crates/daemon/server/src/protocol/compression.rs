@@ -15,7 +15,7 @@ use strongroom_service_cloudwatch::SERVICE;
 use super::callers::authenticate;
 use super::{Protocol, ReplyForm, Request, Unanswered, sealed};
 
-/// The same limit as for a body that is not compressed.
+/// The maximum size of a decompressed body. It equals the limit for a body that is not compressed.
 const BYTES_MAX: usize = 1 << 20;
 /// Each compressed body is charged at least this much of the memory for request bodies, which
 /// limits how many bodies can wait for decompression.
@@ -58,7 +58,8 @@ pub(super) async fn decompress(
     Ok(scope::run(party, expanding).await)
 }
 
-/// RFC 1952 §2.3.1: a gzip file ends with the length of its content.
+/// Returns the decompressed length that a gzip file states in its last four bytes (RFC 1952
+/// §2.3.1).
 fn stated_length(file: &[u8]) -> usize {
     let length = file.last_chunk().copied().map_or(0, u32::from_le_bytes);
     usize::try_from(length).unwrap_or(usize::MAX)

@@ -45,7 +45,8 @@ pub struct SignIn {
     pacing: Pacing,
 }
 
-/// Why a step ends early.
+/// Why a step ends early: the client must first relay a request to the provider, or the step has
+/// failed.
 enum Interruption {
     Relay { url: String, form: Option<String> },
     Failure(String),

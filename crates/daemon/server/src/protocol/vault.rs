@@ -88,9 +88,11 @@ async fn answer_anywhere(
     }
 }
 
-/// Answers on a standby. If the request fails for a missing token, key or version, the standby
-/// catches up with the journal and tries once more. A refusal by a call is not retried, because the
-/// call has already checked the journal.
+/// Answers on a standby, whose store may be outdated. If the request fails for a missing token, key
+/// or version, the standby catches up with the journal and tries once more.
+///
+/// An API call that the request made and that was refused is not retried here, because that call
+/// has already checked the journal.
 async fn answer_on_standby(
     core: &Core,
     following: &Following,

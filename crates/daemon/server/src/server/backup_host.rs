@@ -112,8 +112,8 @@ impl Server {
         if let Err(failure) = settle_within(&core, URGENT_FLUSH_TIME_MAX).await {
             tracing::warn!(%failure, "cannot store all pending records before the store is replaced");
         }
-        // Sign the audit log now, because its signing key may not be among the records that replace
-        // these.
+        // Sign the audit log now. The store is about to be replaced, and the new store may lack the
+        // log's signing key.
         let _unsigned = self.audit.settle().await;
         drop(core);
         self.close_records();

@@ -49,8 +49,8 @@ impl Server {
         accepted.contains(&finding.condition)
     }
 
-    /// Lets the operation DescribeHealth of `core` read the conditions, and GetKeyReport learn of
-    /// auto-unseal.
+    /// Lets two operations of `core` query this server: `DescribeHealth` for the health conditions,
+    /// and `GetKeyReport` for whether auto-unseal uses a stored passphrase or shares.
     pub(super) fn share_health(&self, core: &Core) {
         let server = self.itself.clone();
         let collect = move |account| Some(server.upgrade()?.health_for(Some(account)));

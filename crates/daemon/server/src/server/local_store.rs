@@ -50,7 +50,7 @@ pub(super) fn open_engine(parts: &Parts) -> io::Result<Option<Arc<dyn Engine>>> 
         return Ok(None);
     }
     let failed = |error: &dyn std::fmt::Display| {
-        // Cut off the error's own remedy, a restore, which is meant for the main store.
+        // The error may advise a restore. Remove that advice, which is meant for the main store.
         let error = error.to_string();
         let (cause, _) = error.split_once("; restore").unwrap_or((&error, ""));
         io::Error::other(format!(

@@ -25,7 +25,8 @@ use super::Server;
 use crate::services::CATALOG;
 
 const PAUSE: Duration = Duration::from_millis(250);
-/// How often a server that keeps the backup checks whether the upgrade is finalized.
+/// How often a server checks whether the upgrade is finalized, while it still has the backup from
+/// before the migration.
 const FINALIZE_POLL: Duration = Duration::from_secs(2);
 const RETRY: Next = Next::Retry {
     min: Duration::from_secs(1),
@@ -126,7 +127,8 @@ impl Server {
     }
 }
 
-/// Migrates the store as soon as that is possible, and removes its backup once that is not needed.
+/// Migrates the store as soon as that is possible. Later, removes the backup from before the
+/// migration once it is no longer needed.
 pub(super) async fn run(server: Weak<Server>, core: Weak<Core>) {
     runner::repeat(core, Migration(server)).await;
 }
@@ -172,8 +174,9 @@ fn is_due(core: &Core) -> bool {
     core.records.is(Restriction::Unmigrated) && core.may(Activity::Change)
 }
 
-/// Returns whether `node` must delay the migration. A node that is absent and does not answer need
-/// not: if it returns with an older program, it refuses the migrated store.
+/// Returns whether `node` must delay the migration, because it may run an older program. A node
+/// that is absent and does not answer causes no delay: if it returns with an older program, it
+/// refuses the migrated store.
 fn may_run_older_program(node: &NodeStatus) -> bool {
     let has_answered = node.version.is_some();
     (node.present || has_answered)
@@ -215,8 +218,8 @@ async fn back_up(core: &Core, data: &Path) -> io::Result<()> {
     strongroom_workers::spawn_blocking(move || migration_backup::write(&data, write)).await?
 }
 
-/// Removes the backup once the upgrade is finalized or the backup is outdated, and returns whether
-/// it remains.
+/// Removes the backup from before the migration, once the upgrade is finalized or that backup is
+/// outdated. Returns whether the backup remains.
 fn expire_backup(core: &Core, data: &Path) -> Result<bool, Failure> {
     let remains = match core.records.version()? < StoreVersion::NEWEST {
         true => migration_backup::remove_if_outdated(data),

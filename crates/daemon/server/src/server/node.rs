@@ -47,9 +47,11 @@ pub(super) const NO_ROLLBACK: &str = "a node's copy cannot be accepted, because 
     from the other nodes'; remove this node and join it again, or if it is the last one, run \
     `strongroom move --abandon-etcd --to sqlite` first";
 
-/// Keeps a restored or copied data folder out of a cluster, which may be the cluster that it was
-/// copied from. The hold of a restored server thus begins only on a single server, before any job
-/// has started.
+/// Fails if a node would start on a restored or copied data folder, because it could join the
+/// cluster that the folder was copied from.
+///
+/// The hold of a restored server therefore begins only on a single server, before any job has
+/// started.
 pub(super) fn refuse_copy(parts: &Parts) -> io::Result<()> {
     if parts.node.is_none() || !parts.folder.path().join(MARKER_FILE).try_exists()? {
         return Ok(());
@@ -299,11 +301,11 @@ async fn follow_records(server: Weak<Server>, core: Weak<Core>, mut watched: Wat
         let is_following = lead.is_none() && (nodes.check_lease() || nodes.is_clock_wrong());
         match table {
             Some(Table::AuditKeys) => server.follow_audit_keys(&core).await,
-            // Only such a node takes the clock record as the current time. Any other node may be
-            // catching up, and read a record that is far behind.
+            // Only a node that `is_following` takes the clock record as the current time. Any other
+            // node may be catching up, and read a record that is far behind.
             Some(Table::Clock) if is_following => core.follow_domain_time(),
-            // Any other follower continues from the record as at a start. A node that has just
-            // joined would otherwise have only its own clock to go by.
+            // Any other follower reloads domain time from the clock record, as it does at startup.
+            // A node that has just joined would otherwise have only its own clock to go by.
             Some(Table::Clock) if lead.is_none() => core.reload_domain_time(),
             _ => {}
         }

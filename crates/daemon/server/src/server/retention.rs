@@ -115,7 +115,8 @@ impl Server {
             .collect()
     }
 
-    /// Returns an evicted segment, for a command that reads the data folder. The error is for the operator.
+    /// Fetches an evicted segment from the archive, for a command that reads the data folder. The
+    /// error is for the operator.
     pub async fn fetch_audit_segment(&self, segment: SegmentId) -> Result<Vec<u8>, String> {
         let archive = self.retention.archive().ok_or(content::NO_SOURCE)?.clone();
         let fetching = strongroom_workers::spawn_blocking(move || archive.fetch(segment));

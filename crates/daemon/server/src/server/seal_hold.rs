@@ -135,9 +135,9 @@ impl SealHold {
     /// Queues an alarm for the audit log, unless it repeats one that is still queued.
     pub(super) fn add_unaudited(&self, alarm: Alarm) {
         let mut unaudited = self.unaudited();
-        // An alarm is also a repeat if the earlier one failed to destroy the key files. A file that
-        // could not be overwritten was still removed, so the second attempt finds nothing and seems
-        // to succeed.
+        // If an earlier alarm of this sensor failed to destroy the key files, the new alarm is a
+        // repeat even though its outcome differs. A file that could not be overwritten was still
+        // removed, so the second attempt finds nothing and seems to succeed.
         let is_repeat = unaudited.iter().any(|earlier| {
             earlier.sensor == alarm.sensor
                 && (earlier.slot_keys == alarm.slot_keys

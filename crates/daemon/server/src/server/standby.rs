@@ -30,7 +30,7 @@ const DELIVERY_TIME_MAX: Duration = Duration::from_secs(5);
 pub(super) struct Role {
     is_standby: AtomicBool,
     pub(super) is_unsealed: AtomicBool,
-    /// See [`Server::standby_reads`].
+    /// The records from which a serving standby answers calls; see [`Server::standby_reads`].
     pub(super) reads: ArcSwapOption<Core>,
     /// The version of `hsm.seal` when `reads` was last opened or refreshed.
     pub(super) seal_version: AtomicU64,
@@ -142,7 +142,8 @@ impl Server {
         synced.map_err(|_| AnchorError::NotAudited)
     }
 
-    /// Accepts the store of a standby and opens it, on hold. It can be repeated after a failure.
+    /// Anchors the store of a promoted standby, and opens its records. The server is then on hold,
+    /// like a restored one. This can be repeated after a failure.
     pub(super) async fn open_promoted(&self, event: &Record) -> Result<(), StartError> {
         // The key process refuses all keys until the store fits its new anchor, so calls are paused
         // until then.

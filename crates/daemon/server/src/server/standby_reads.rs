@@ -1,5 +1,5 @@
-//! The records from which a serving standby answers. They are kept apart from [`Server::core`], so that
-//! no job, operator command or other listener can reach them by accident.
+//! The records from which a serving standby answers. They are kept apart from [`Server::core`], so
+//! that no job, operator command or other listener can reach them by accident.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -60,8 +60,8 @@ impl Server {
             return Ok(());
         };
         if has_new_seal {
-            // Mark this as a change of the store, so that calls run again if they have encountered
-            // a key that is encrypted under the new domain key.
+            // The new seal may have a new domain key. Mark the refresh as a change of the store, so
+            // that a call runs again if it has met a key that is encrypted under that domain key.
             let _change = following.begin_change();
             core.signers.forget_keys();
         }

@@ -117,7 +117,8 @@ fn unknown_lag(name: &str, fault: &str) -> HealthCondition {
     }
 }
 
-/// Returns the value of the label at which `prefix` ends.
+/// Returns a label's value from the first line of `metrics` that starts with `prefix`. `prefix`
+/// must end with the opening quote of that value.
 fn label<'m>(metrics: &'m str, prefix: &str) -> Option<&'m str> {
     rest_of_line(metrics, prefix)?.split('"').next()
 }

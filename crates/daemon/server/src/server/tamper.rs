@@ -369,8 +369,9 @@ impl Server {
         Sensor::watch(path, &self.env.clock, move |reading| {
             let _context = runtime.enter();
             let is_alarm = *reading == Reading::Alarm;
-            // Also respond to a continuing alarm if there is no hold. A person can end the hold
-            // while a latched sensor hangs, because its alarm cannot be read then.
+            // Respond to a new alarm, and also to a continuing alarm if there is no seal hold. The
+            // hold can be missing because a person may unseal while a latched sensor hangs, since
+            // its alarm cannot be read then.
             if is_alarm
                 && let Some(server) = server.upgrade()
                 && (!was_alarm || server.hold.cause().is_none())

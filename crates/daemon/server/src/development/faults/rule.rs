@@ -158,8 +158,8 @@ impl Rule {
         self.met.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Returns whether the rule affects the call that follows `met` earlier matches, and counts it
-    /// if so. `drawn` is a random number in `[0, 1)`.
+    /// Returns whether the rule affects a matching call, and if so counts the call as affected.
+    /// `met` is the number of earlier matching calls, and `drawn` is a random number in `[0, 1)`.
     pub(super) fn triggers(&self, met: u64, drawn: f64) -> bool {
         let is_triggered = match self.when {
             When::Always => true,

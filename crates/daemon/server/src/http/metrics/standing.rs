@@ -28,17 +28,18 @@ pub(super) struct Standing {
 /// The state that is available only while the domain is unsealed.
 struct Open {
     store_writable: bool,
-    /// `None` if the store cannot be read.
+    /// The number of committed audit records that are not yet in the audit log, or `None` if the
+    /// store cannot be read.
     outbox_records: Option<usize>,
     keys_pending_deletion: usize,
     /// The number of samples that were dropped from CloudWatch metrics.
     measurements_dropped: u64,
-    /// `None` if no key material expires.
+    /// The seconds until imported key material next expires, or `None` if none expires.
     expiry_seconds: Option<f64>,
     /// How far the system clock is ahead of domain time.
     clock_offset_seconds: i64,
     certificates: Expiries,
-    /// `None` before the first count.
+    /// The number of secrets whose rotation is overdue, or `None` until they have been counted.
     overdue_rotations: Option<usize>,
     /// The lag of alarm evaluation, and the number of failed evaluations.
     alarms: (Duration, u64),

@@ -44,7 +44,7 @@ impl Fault {
     }
 }
 
-/// The server's health board. A sealed server has none.
+/// Reports faults to the health board of the unsealed server. A sealed server has no such board.
 #[derive(Clone, Copy)]
 pub(super) struct Health<'h>(pub(super) &'h Weak<Core>);
 

@@ -105,7 +105,7 @@ fn token_in(response: &ProviderResponse) -> Result<String, Interruption> {
         .ok_or_else(|| refusal(&format!("{reason}{hint}")))
 }
 
-/// RFC 6749 §5.2.
+/// Returns whether the token endpoint's error rejects the OAuth client itself (RFC 6749 §5.2).
 fn rejects_client(response: &ProviderResponse) -> bool {
     matches!(
         response.error.as_deref(),
@@ -185,7 +185,7 @@ fn accepts_basic(metadata: &Metadata) -> bool {
     methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic"))
 }
 
-/// RFC 6749 §2.3.1.
+/// Encodes the client's ID and secret for HTTP Basic authentication (RFC 6749 §2.3.1).
 fn basic(id: &str, secret: &str) -> Secret<String> {
     let pair = Secret::new(format!("{}:{}", uri_encode(id), uri_encode(secret)));
     Secret::new(format!("Basic {}", STANDARD.encode(pair.expose())))

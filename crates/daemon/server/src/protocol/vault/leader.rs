@@ -63,7 +63,8 @@ pub(crate) fn register(server: &Server) {
     });
 }
 
-/// Returns the leader's response to `request`, which is sent again only if it is known not to have run.
+/// Forwards `request` to the leader, and returns the response. The request is sent again only if it
+/// is known not to have run.
 pub(super) async fn forward(server: &Server, request: &Request) -> Result<Response, Error> {
     let nodes = server.nodes().ok_or(Error::Unavailable(text::NO_LEADER))?;
     match nodes.ask_leader(&Write(Forward::of(request))).await {

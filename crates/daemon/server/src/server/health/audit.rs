@@ -61,7 +61,8 @@ impl SigningWatch {
     }
 }
 
-/// Returns the conditions that one status shows.
+/// Returns the health conditions that `status` shows by itself, without comparing it with earlier
+/// ones.
 pub(super) fn findings(status: &AuditStatus) -> Vec<Finding> {
     let mut findings = Vec::new();
     if status.unsynced.is_some_and(|age| age > UNSYNCED_TIME_MAX) {

@@ -100,8 +100,8 @@ async fn opens(
 ) -> Result<Option<bool>, CallError> {
     let is_it = |other: &SlotStatus| other.info.name == slot.info.name;
     let mut status = server.key_process_status().await?;
-    // If `slot` has no device, keep the other slots without a device in `status` too. All of them
-    // together determine whether a secret is read as a passphrase or as shares.
+    // If `slot` has no device (a TPM or token), keep the other slots without a device in `status`
+    // too. Together, these slots determine whether a secret is read as a passphrase or as shares.
     let is_typed = |other: &SlotStatus| device_of(slot).or(device_of(other)).is_none();
     status.slots.0.retain(|it| is_it(it) || is_typed(it));
     let Ok(boxes) = secrets.fetch(&status).await else {

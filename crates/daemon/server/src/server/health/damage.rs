@@ -46,7 +46,7 @@ pub(in crate::server) struct Segment {
 }
 
 impl KnownDamage {
-    /// Reads the file in the data `folder`, which need not exist.
+    /// Reads `damage.json` in the data `folder`. A missing or unreadable file lists no damage.
     pub(in crate::server) fn read(folder: &Path) -> Self {
         let read = || -> io::Result<Option<Self>> {
             let bytes = read_file(&folder.join(FILE), FILE_BYTES_MAX)?;

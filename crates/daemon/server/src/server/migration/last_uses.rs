@@ -1,9 +1,9 @@
 //! Recovers the last uses of access keys and roles from this node's audit log.
 //!
-//! Programs of stored version 1 do not store them, so every credential would look unused. Each node
-//! must recover its own uses, because only its own log has its calls. Another node may complete the
-//! migration at any time, so the stored version does not show whether this node has stored its
-//! uses. A file in the data folder records that it has not.
+//! Programs of stored version 1 do not store the last uses, so every credential would look unused.
+//! Each node must recover its own uses, because only its own log has its calls. Another node may
+//! complete the migration at any time, so the stored version does not show whether this node has
+//! stored its uses. Instead, `PENDING_FILE` exists in the data folder until they are stored.
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
@@ -26,7 +26,8 @@ const PENDING_FILE: &str = "last-uses-pending";
 /// The time, service and Region of the last use of each credential.
 type Uses = HashMap<String, (UnixMillis, String, Region)>;
 
-/// Notes the uses in memory, if the store may lack them. Call it before `core` joins its cluster.
+/// Reads the last uses from the audit log into memory, if the store may lack them. Call it before
+/// `core` joins its cluster.
 pub(in crate::server) async fn recover(core: &Core, data: &Path) -> Result<(), Failure> {
     if !is_pending(data) && !matches!(core.records.version(), Ok(StoreVersion::V1)) {
         return Ok(());

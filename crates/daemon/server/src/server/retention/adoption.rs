@@ -36,7 +36,8 @@ use super::running;
 use crate::server::Server;
 
 const JOB: &str = "reading the audit logs in the backup target";
-/// The pause between two checks of the registry of logs. Such a check does not access the target.
+/// The pause between two checks of the registry of logs. Such a check does not access the backup
+/// target.
 const TICK: Duration = Duration::from_millis(100);
 /// The interval of full rounds, which compare all logs with the archive.
 const FULL_INTERVAL: Duration = Duration::from_secs(5 * 60);
@@ -61,7 +62,8 @@ pub(super) struct Adopter {
 #[derive(Clone, PartialEq, Eq)]
 struct Situation {
     own: LogId,
-    /// The time of a restore whose earlier logs have not been found.
+    /// The time at which this server was restored, while the logs from before that restore have not
+    /// been found.
     restore: Option<Millis>,
     /// Whether the archive has been seen to work since that restore. Only then can an empty archive
     /// be distinguished from a missing disk.
@@ -98,7 +100,7 @@ struct Found {
     continuity: Option<Continuity>,
     /// The former logs for which the archive now has everything that this server has.
     sent: Vec<LogId>,
-    /// Whether a former log could not be updated.
+    /// Whether the archive's copy of a former log could not be updated.
     has_unsent: bool,
     reached: HashMap<LogId, LogState>,
 }
@@ -121,8 +123,8 @@ impl Adopter {
         // reports it.
         let (registry, time) = (Registry::read(core).ok()?, Time::of(core));
         let own = core.audit.id();
-        // If the record of the restore is damaged, the restore time reads as the current time. Such
-        // a time is ignored.
+        // If the record of the restore is damaged, `restore_time` returns the current time. Such a
+        // time is ignored.
         let restore = core
             .restore_time()
             .filter(|restore| !(time.now..=server.env.clock.now()).contains(restore));
@@ -277,8 +279,9 @@ impl Round {
             None => false,
         };
         let restore = restore.filter(|_| !is_replacement_due);
-        // If this log began on a standby, its first restore is the promotion. The log has none of
-        // the main site's calls before that, so it does not count as leading up to the restore.
+        // If this server's log began on a standby, the first restore in it is the standby's
+        // promotion. The log has none of the main site's earlier calls, so it is not used as the
+        // history before that restore.
         let is_promotion = |state: &LogState| {
             let (listed, earlier) = (self.registry.get(own), self.registry.continuity);
             listed.is_some_and(|log| log.standby.is_some())
@@ -307,8 +310,8 @@ impl Round {
                 }
                 state => state.transpose()?.flatten(),
             };
-            // Only these logs are adopted. Any other log in the archive belongs to a copy of this
-            // server.
+            // Only the logs that `is_known` accepts are adopted. Any other log in the archive was
+            // written by another server that runs on a copy of this server's data.
             let is_known = |state: &LogState| {
                 listed.is_some()
                     || self.time.is_on_hold
@@ -338,8 +341,8 @@ impl Round {
                 .iter()
                 .filter(|log| log.id != own && log.ended.is_some())
             {
-                // A failure is only logged, because a target that is full or read-only must not
-                // keep its logs from being read.
+                // A failure is only logged, so that the logs in a full or read-only backup target
+                // can still be downloaded.
                 match self.sync_former_log(archive, log) {
                     Ok(()) => found
                         .sent
@@ -365,7 +368,8 @@ impl Round {
             .any(|it| it.until.is_none() && !is_listed(it.id))
     }
 
-    /// Completes the copy of a log, and returns whether it has all that `state` describes.
+    /// Downloads what the local copy of the log `id` lacks. Returns whether the copy then has
+    /// everything that `state` describes.
     fn download(&self, archive: &AuditArchive, id: LogId, state: &LogState) -> io::Result<bool> {
         let (folder, listed) = (copy_folder(&self.folder, &id), self.registry.get(id));
         let reached = self.reached.get(&id).filter(|_| !self.is_full);
@@ -401,8 +405,8 @@ impl Round {
         state.since < restore || is_other && state.first < self.own_first
     }
 
-    /// Returns the effect of `restore` on the continuity of the audit history, if any of the logs
-    /// with these `states` leads up to the restore.
+    /// Returns how far back the audit history is complete across `restore`. Returns `None` if none
+    /// of the logs with these `states` covers the time before the restore.
     fn continuity(&self, restore: Millis, states: &[(LogId, LogState)]) -> Option<Continuity> {
         let earlier = self.registry.continuity;
         let leading_up = states.iter().filter(|(id, state)| {
@@ -468,8 +472,8 @@ fn may_list(server: &Server, core: &Core) -> bool {
         .records
         .version()
         .is_ok_and(|version| version >= StoreVersion::V5);
-    // The marker file exists until the hold is recorded in the store. Until then, the restore has
-    // no fixed time.
+    // The marker file of a restore exists until the restored server's hold is recorded in the
+    // store. Until then, the time of the restore is not yet settled.
     is_finalized && is_writable(core) && !server.folder.path().join(MARKER_FILE).exists()
 }
 

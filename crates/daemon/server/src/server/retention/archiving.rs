@@ -53,9 +53,9 @@ struct Status {
     behind_since: Option<Instant>,
     /// The cause and the remedy of the last failure.
     fault: Option<(String, &'static str)>,
-    /// Whether the archive has had all of this log since the start.
+    /// Whether the archive has caught up with this log at least once since copying last began.
     has_copied: bool,
-    /// The bytes in the archive that eviction can use.
+    /// How many more bytes of the log can be evicted to the archive.
     spare_bytes: u64,
     /// The last log that was replaced because the archive had more of it.
     overtaken: Option<LogId>,
@@ -225,9 +225,9 @@ impl Server {
         if is_replaced || !self.backups.may_archive_audit_log(&core) {
             return None;
         }
-        // The order matters. The time is read before the end, so that the end covers everything
-        // that was durable at that time. The end is read before the log's ID, so that it cannot
-        // belong to a later log.
+        // The order matters. The time is read before the log's durable end, so that `end` covers
+        // everything that was durable at `time`. The end is read before the log's ID, so that `end`
+        // cannot belong to a log that has replaced the one with that ID.
         let (time, end) = (self.env.clock.now().into(), self.audit.durable_end());
         let standby = self
             .settings

@@ -29,12 +29,12 @@ pub enum Faults {
 /// Public keys by their IDs, as DER SubjectPublicKeyInfo.
 pub(super) type Keys = HashMap<CheckpointKeyId, Vec<u8>>;
 
-/// The segments that are due by their dates or sizes.
+/// The segments that are due for removal, by their age or by the size of the log.
 #[derive(Clone, Copy)]
 pub(super) struct Due {
     /// The first segment that is not due.
     pub(super) end: u64,
-    /// `None` if they are due by size.
+    /// The age limit that makes the segments due, or `None` if they are due by size.
     pub(super) cutoff: Option<Cutoff>,
     pub(super) faults: Faults,
     /// The time by the clock that dates checkpoints.
@@ -58,7 +58,8 @@ pub(super) struct Selection {
     pub(super) batch: Option<Batch>,
     /// The first fault that was found. With [`Faults::Keep`], it lies after the batch.
     pub(super) fault: Option<String>,
-    /// Whether the segments after the batch were not signed by the cutoff.
+    /// Whether the segments after the batch must stay because they were not yet signed at the
+    /// cutoff.
     pub(super) is_signed_late: bool,
 }
 
@@ -109,8 +110,9 @@ pub(super) fn select(files: &[SegmentFile], due: Due, keys: &Keys) -> io::Result
     Ok(selection)
 }
 
-/// Returns the first kept header for a batch with an accepted fault. Nothing after the fault can be
-/// verified, so the headers are read without verification.
+/// Returns the header of the first segment that is kept, for a batch that includes a fault
+/// (`Faults::Accept`). Nothing after the fault can be verified, so the headers are read without
+/// verification.
 fn unverified_end(files: &[SegmentFile], end: u64) -> io::Result<Option<Header>> {
     let (mut kept, mut bytes) = (None, 0_u64);
     for (removed, next) in files.iter().zip(files.iter().skip(1)) {

@@ -50,7 +50,8 @@ type Stamp = [Option<(i64, i64)>; 2];
 struct Round {
     log: PathBuf,
     folders: Vec<PathBuf>,
-    /// Whether the disk has room. Its last free space is reserved for audit records.
+    /// Whether the disk has room for compression. Its last free space is reserved for audit
+    /// records.
     has_room: bool,
     may_compress: bool,
     archive: Option<AuditArchive>,
@@ -123,7 +124,8 @@ impl Worker for Compaction {
     }
 }
 
-/// Returns whether closed segments may be compressed. An earlier release cannot read them.
+/// Returns whether closed segments may be compressed. That needs room on the disk, and stored
+/// version 5, because an earlier release cannot read compressed segments.
 pub(super) fn may_compress(core: &Core) -> bool {
     core.audit.has_room()
         && core

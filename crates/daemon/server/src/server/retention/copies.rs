@@ -1,5 +1,6 @@
-//! Prunes the logs of absent and former nodes. One node decides, and commits the log's new first
-//! segment with an audit record. Every node then removes the segments from its copy.
+//! Prunes the audit logs of absent and former nodes. One node decides, and commits the log's new
+//! first segment with an audit record. Every node then removes the earlier segments from its copy
+//! of that log.
 
 use std::collections::HashMap;
 
@@ -27,7 +28,7 @@ pub(super) struct Expiry {
     pub(super) includes_absent: bool,
 }
 
-/// The state that is kept between prunings of the copies.
+/// The state that is kept between prunings of the copies of other nodes' logs.
 #[derive(Default)]
 pub(super) struct CopyPruner(HashMap<LogId, Survey>);
 

@@ -1,5 +1,5 @@
-//! Turns an age into a cutoff. Pruning cannot be undone, so it follows the earlier of the system
-//! clock and domain time.
+//! Turns a maximum age into a cutoff, the time before which audit records may be pruned. Pruning
+//! cannot be undone, so if the system clock and domain time disagree, it follows the earlier one.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use strongroom_audit::retention::Cutoff;
 use strongroom_base::UnixMillis;
 use strongroom_core::unsealed::Core;
 
-/// How far a correct time may be ahead of a reading of the server's clocks.
+/// How far a time may be ahead of the server's clocks before it counts as being in the future.
 const TOLERANCE: Duration = Duration::from_secs(5 * 60);
 /// A smaller change of the lead (see [`LeadHistory`]) is ignored as the jitter of reading two
 /// clocks.

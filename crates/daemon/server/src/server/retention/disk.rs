@@ -20,11 +20,11 @@ const LOW_DIVISOR: u64 = 5;
 /// A disk with this much free space is never low, whatever its size. Only its growth can cause a
 /// warning.
 const PLENTY_BYTES: u64 = 10 << 30;
-/// Segments are evicted while the free space is below this many halves of the threshold for a low
-/// disk.
+/// Segments are evicted while the free space is below `SHORT_HALVES / 2` times the threshold for a
+/// low disk.
 const SHORT_HALVES: u64 = 3;
-/// During a warning, the free space counts as smaller by one part in this many, so that the warning
-/// does not flap at a threshold.
+/// During a warning, the free space is reduced by `1 / HYSTERESIS_DIVISOR` of itself before it is
+/// compared, so that the warning does not flap at a threshold.
 const HYSTERESIS_DIVISOR: u64 = 5;
 
 /// How often the growth is measured.

@@ -2,9 +2,9 @@
 //! that are lost (docs/design/audit.md). It covers all logs in the data folder, even on a server
 //! that uploads none.
 //!
-//! INVARIANT: only a comparison with the target clears the report. With a new target, the report is
-//! active from the start, because an operator takes the absence of the report as permission to
-//! delete the former target.
+//! INVARIANT: only a comparison with the backup target clears the health condition. With a new
+//! backup target, the condition is reported from the start, because an operator takes its absence
+//! as permission to delete the former target.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -61,8 +61,9 @@ impl Worker for EvictedWatch {
 }
 
 impl Server {
-    /// Removes the descriptors of the segments that are lost, which leaves ordinary gaps. Returns the
-    /// node and the cause for each log, as [`Server::accept_audit_gaps`] does.
+    /// Removes the local descriptor files of the evicted segments that no backup target has, which
+    /// leaves ordinary gaps. Returns the node and the cause for each log, as
+    /// [`Server::accept_audit_gaps`] does.
     pub(super) async fn give_up_lost_segments(&self) -> Result<Vec<(String, String)>, String> {
         let Some(archive) = self.retention.archive() else {
             return Ok(Vec::new());
@@ -116,8 +117,11 @@ impl Server {
         ))
     }
 
-    /// Replaces the archive's damaged copies from a former target, unless this server may be a copy
-    /// of another server. The next comparison verifies the replacements.
+    /// Replaces damaged segments in the archive with their copies in a former backup target. The
+    /// next comparison verifies the replacements.
+    ///
+    /// Does nothing if this server may be a copy of another server, because it must then not write
+    /// to the archive.
     async fn mend_evicted(&self, archive: &AuditArchive, lacking: Vec<Evicted>) -> io::Result<()> {
         let may_write = self
             .answering()

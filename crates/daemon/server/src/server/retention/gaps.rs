@@ -131,9 +131,10 @@ impl Server {
         .await
     }
 
-    /// Accepts the gaps in this server's own log, and returns their causes. A lost end is accepted
-    /// here only on a standby: any other server replaces its log, and the replacement lists that
-    /// gap.
+    /// Accepts the gaps in this server's own log, and returns their causes.
+    ///
+    /// The loss of the log's newest records is accepted here only on a standby. Any other server
+    /// replaces its log, and the replacement lists that gap.
     async fn accept_own_gaps(&self) -> Result<Vec<String>, Failure> {
         let unusable = |error: io::Error| Cause::Log(error.kind());
         let mut pruner = self.retention.pruner.lock().await;

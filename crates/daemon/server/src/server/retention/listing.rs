@@ -11,17 +11,19 @@ use strongroom_core::storage::records::standbys::ServingStandby;
 use strongroom_core::unsealed::Core;
 use strongroom_service_cloudtrail::copies::registry::{Coverage, Log, Registry, SINGLE_NAME};
 
-/// How long a former log is followed after it has ended. A superseded server can still copy its
-/// last records during this time. Later records come from a server that runs beside this one, and
-/// must not reach this server's deliveries. A server on hold follows the log without this limit.
+/// How long this server keeps downloading a former log after that log has ended.
+///
+/// A superseded server can still copy its last records to the archive during this time. Later
+/// records come from a server that runs beside this one, and must not reach this server's
+/// deliveries. A server on hold keeps downloading without this limit.
 const FOLLOWING_TIME: Duration = Duration::from_secs(2 * 60);
 
 /// Decides which former logs may still grow.
 #[derive(Clone, Copy)]
 pub(super) struct Time {
     pub(super) now: UnixMillis,
-    /// Whether this server is on hold. If so, it has not yet replaced its original, whose log may
-    /// still grow.
+    /// Whether this server is on hold after a restore. If so, it has not yet replaced the server
+    /// that it was copied from, whose log may still grow.
     pub(super) is_on_hold: bool,
 }
 
@@ -88,7 +90,8 @@ impl Listing<'_> {
         if is_lost {
             if log.copied_until.is_none() || self.time.is_on_hold {
                 // The end is never dated before the log's last state. The clock of a new machine
-                // can be far behind, and an end with its date would make the log expire.
+                // can be far behind, and an end dated by that clock would make the log expire too
+                // early.
                 log.ended = Some(log.ended.unwrap_or(self.time.now.into()).max(state.time));
             }
             (log.coverage, log.copied_until) = (Coverage::Copied, Some(state.time));
@@ -113,7 +116,7 @@ impl Time {
         }
     }
 
-    /// Returns whether the writer of `log` may still be copying it.
+    /// Returns whether the server that wrote `log` may still be copying records to the archive.
     pub(super) fn follows(self, log: &Log) -> bool {
         match log.ended {
             Some(_) if self.is_on_hold && log.copied_until.is_some() => true,

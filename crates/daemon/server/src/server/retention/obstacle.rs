@@ -14,7 +14,7 @@ pub(super) enum Obstacle {
     OnHold,
     /// Records have expired by the system clock, but not by domain time.
     Clocks,
-    /// Records have expired by their dates, but not by the time of their checkpoint.
+    /// Records have expired by their own dates, but the checkpoint that signs them is too recent.
     SignedLate,
     /// Removing the next segment would hide this fault.
     Fault(String),

@@ -56,8 +56,8 @@ pub(super) struct Pruner {
     /// The header with which the log began when it was last checked, and whether a statement
     /// explains that start.
     start: Option<(Header, bool)>,
-    /// The first kept header of the last statement. If the removal keeps failing, its retries need
-    /// no new statement.
+    /// The header of the first segment that the last statement keeps. It is remembered so that the
+    /// retries of a failed removal need no new statement.
     stated: Option<Header>,
     /// The breaks after the start of the log, when it was last checked.
     inner_breaks: Vec<Break>,
@@ -118,8 +118,9 @@ impl Pruner {
         pruned
     }
 
-    /// Removes what exceeds the server's retention. An obstacle that is only a delay, and no
-    /// failure, is returned only once the log exceeds the retention by more than a segment.
+    /// Removes the segments that exceed the server's retention. An obstacle that is a mere delay
+    /// (see `Obstacle::is_failure`) is returned only once the log exceeds the retention by more
+    /// than a segment.
     pub(super) async fn apply_retention(
         &mut self,
         server: &Server,
@@ -127,7 +128,8 @@ impl Pruner {
     ) -> Result<(), Obstacle> {
         let retention = server.retention.settings();
         let now = server.answering().map(|core| Now::of(&core));
-        // A sealed server has a health condition of its own.
+        // Nothing is pruned without retention limits, or while the server is sealed. The latter is
+        // no obstacle to report, because a sealed server has a health condition of its own.
         let Some(now) = now.filter(|_| retention != Retention::default()) else {
             return Ok(());
         };
@@ -250,7 +252,8 @@ impl Pruner {
         match self.check_start(server, &files, Some(start.header)).await {
             Ok(fault) => found.extend(fault.map(|_| start)),
             Err(Obstacle::Files(error)) => return Err(error),
-            // A sealed server and a failing store have conditions of their own.
+            // The error is ignored, because other health conditions report a sealed server and a
+            // failing store.
             Err(_) => {}
         }
         Ok(found)
@@ -349,7 +352,8 @@ impl Pruner {
         }
     }
 
-    /// Returns the next batch of `files`, and the fault that it accepts.
+    /// Returns the next batch of `files` to remove, and the fault in it that pruning accepts, if
+    /// any.
     async fn select(
         &mut self,
         server: &Server,
