@@ -151,7 +151,7 @@ impl KeyedRoot {
         root
     }
 
-    /// Returns the term that one identity or key hash contributes to a root.
+    /// Returns the summand that `one`, a row's identity or a key's hash, adds to a root.
     pub(crate) fn share(&self, one: [u8; 16]) -> Root {
         Root::from_bytes(&self.key.sign(&[&one]))
     }

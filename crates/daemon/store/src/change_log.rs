@@ -1,4 +1,4 @@
-//! The keys that recent transactions wrote, from which a journal learns what to copy.
+//! The keys that recent transactions wrote. They tell the backup journal which rows to copy.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -19,8 +19,8 @@ pub struct ChangeLog {
 struct Recent {
     transactions: VecDeque<Logged>,
     writes: usize,
-    /// Whether a transaction was dropped to stay within [`WRITES_MAX`] since
-    /// [`ChangeLog::forget_until`] last found its root.
+    /// Set when a transaction is dropped to stay within [`WRITES_MAX`]. Cleared when
+    /// [`ChangeLog::forget_until`] finds the root that it was given.
     has_overflowed: bool,
 }
 

@@ -365,8 +365,8 @@ pub trait Engine: Send + Sync {
         Pending::ready(Err(StoreError::Closed))
     }
 
-    /// Records every later transaction that the anchor covers in `log`. An engine that cannot be
-    /// backed up ignores the call.
+    /// From now on, adds to `log` every transaction that the anchor covers. An engine that cannot
+    /// be backed up ignores the call.
     fn log_changes(&self, _log: Arc<ChangeLog>) {}
 
     /// Returns the guarantees that the engine currently provides.

@@ -1,4 +1,4 @@
-//! Brings a copy of a store to a later snapshot of its original.
+//! Updates a copy of a store from a later backup or journal file of the original store.
 
 use std::io::Read;
 

@@ -112,7 +112,8 @@ pub struct Confirmation {
     /// after [`Replica::hand_over`]. It is not authenticated, so use it only to decide when to
     /// attempt a takeover.
     pub pulse: Revision,
-    /// The process that may act as this node, and the revision that wrote its row.
+    /// The process that may act as this node, and the revision at which the shared store's row that
+    /// names this process was last written.
     pub owner: Option<(owners::Owner, Revision)>,
 }
 
@@ -135,7 +136,7 @@ pub struct Replica {
     held: Mutex<Held>,
     progress: watch::Sender<Progress>,
     index: AtomicU64,
-    /// The highest index that the shared store has confirmed.
+    /// The highest commit index that [`Replica::confirm`] has found in the shared store.
     confirmed: watch::Sender<u64>,
     /// Why the copy last failed to follow the shared store. It is cleared when the copy follows
     /// again.
@@ -216,7 +217,8 @@ impl Replica {
         *self.progress.borrow()
     }
 
-    /// Returns the index of [`Replica::progress`], without a lock.
+    /// Returns the index of the copy's last commit, as in [`Replica::progress`], but without a
+    /// lock.
     pub fn index(&self) -> u64 {
         self.index.load(Ordering::Acquire)
     }

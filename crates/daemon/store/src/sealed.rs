@@ -168,7 +168,7 @@ tables! {
     HsmClusters = 53,
     /// Account, Region, id -> backup of a cluster of HSMs.
     HsmBackups = 54,
-    /// Content of HSM backups, part -> backed-up records.
+    /// Id of the content of HSM backups, part number -> backed-up records.
     HsmBackupParts = 55,
     /// Nothing -> the object store that the S3 gateways of all nodes use.
     ObjectStore = 56,
@@ -188,7 +188,8 @@ SpaceShares = 64,
     SecretValues = 81,
     /// Account, Region, name -> when a secret needs attention.
     SecretTimers = 82,
-    /// Id of a value -> values that no secret refers to any more.
+    /// Id of the first value in the list -> list of values that no secret refers to any more, and
+    /// that are still to be deleted.
     DiscardedSecretValues = 83,
     /// Account, Region, id -> custom key store.
     KeyStores = 90,
@@ -196,7 +197,8 @@ SpaceShares = 64,
     KeyStoreKeys = 91,
     /// Account, Region, key store, key -> an HSM key that is still to be destroyed.
     DiscardedHsmKeys = 92,
-    /// Access key id -> the account of a deleted key whose id does not contain it.
+    /// Access key id -> the account of a deleted access key, if the id does not encode that
+    /// account.
     DeletedAccessKeys = 100,
     /// Access key id, or unique id of a role -> its last use.
     CredentialUsage = 101,
@@ -205,7 +207,7 @@ SpaceShares = 64,
     EndedSessions = 102,
     /// Account, Region, name -> CloudWatch alarm.
     Alarms = 110,
-    /// Account, slot -> item of the history of the account's alarms.
+    /// Account, position in a ring buffer -> item of the history of the account's alarms.
     AlarmHistory = 111,
     /// Topic, name of an alarm, message id -> notification that awaits delivery.
     AlarmNotifications = 112,
@@ -251,7 +253,7 @@ SpaceShares = 64,
     Restores = 141,
     /// Nothing -> the writers of the backup journal, and whether a standby has ended it.
     Journal = 142,
-    /// Random id -> marker that key material was committed before the journal had it.
+    /// Random id -> marker that key material was committed before the backup journal had a copy.
     Uncopied = 143,
     /// Nothing -> the audit logs of present and former nodes.
     AuditLogs = 150,
@@ -412,7 +414,8 @@ impl Transaction {
             .chain(scanned.filter_map(|(place, _)| place.0.first().copied()))
     }
 
-    /// Returns the size of each record that it writes, or `None` for a deletion by name.
+    /// Returns the record size of each write by name, or `None` where the write is a deletion.
+    /// Deletions by [`Self::delete_scanned`] are omitted.
     pub fn sizes(&self) -> impl Iterator<Item = Option<usize>> {
         self.writes
             .iter()
@@ -705,7 +708,8 @@ impl SealedStore {
         Ok(Record { version, bytes })
     }
 
-    /// Format (1) ‖ salt (24) ‖ AES-256-GCM(KBKDF(seal key, label, salt), zero nonce, bytes) ‖ tag.
+    /// Encrypts `bytes`, with `data` as associated data. Returns format (1) ‖ salt (24) ‖
+    /// AES-256-GCM(KBKDF(seal key, label, salt), zero nonce, bytes) ‖ tag.
     fn seal_bytes(&self, label: &[u8], data: &[u8], bytes: &[u8]) -> Vec<u8> {
         let mut salt = [0; SALT_BYTES];
         self.random.fill(&mut salt);

@@ -70,7 +70,7 @@ pub struct SqliteOptions {
     /// Free bytes below which ordinary changes are refused.
     pub free_bytes_reserve: u64,
     /// Bytes that stay allocated for [`Engine::commit_with_reserve`], at most
-    /// [`LOG_BYTES_RESERVE`]. None by default.
+    /// [`LOG_BYTES_RESERVE`]. The default is zero.
     pub log_bytes_reserve: u64,
     /// The fewest rows for which closing the store writes a manifest.
     pub manifest_rows_min: usize,
@@ -120,7 +120,8 @@ struct Shared {
     is_surveyed: AtomicBool,
     /// Set to cancel the running survey.
     survey_ends: Arc<AtomicBool>,
-    /// See [`Engine::alarm`].
+    /// Notified when the store turns out to differ from what `measure` reported; see
+    /// [`Engine::alarm`].
     alarm: Arc<Notify>,
     /// Held by the writer while a commit becomes visible. A reader that holds it therefore sees the
     /// file and `keys` in agreement.
@@ -129,7 +130,7 @@ struct Shared {
     anchorage: Mutex<AnchorState>,
     /// The total size of the queued commits.
     queued_bytes: AtomicUsize,
-    /// See [`Engine::log_changes`].
+    /// The log of the keys that transactions write, once [`Engine::log_changes`] has set one.
     change_log: OnceLock<Arc<ChangeLog>>,
 }
 

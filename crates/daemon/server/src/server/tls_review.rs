@@ -14,26 +14,29 @@ use super::x509::Parsed;
 
 /// The file beside a chain that `strongroom setup` tells clients to trust.
 pub const CA_FILE: &str = "ca.pem";
-/// Starts a line of a chain's file that lists the names that were removed on purpose.
+/// The prefix of a line in a certificate chain's file. The line lists host names that the operator
+/// has dropped from the certificate on purpose, so that their loss is not reported.
 pub const REMOVED_PREFIX: &str = "# removed:";
 /// The remedy for a listener's certificate.
 pub(super) const REPLACE_LISTENER: &str = "replace the file and its key, or run `strongroom tls \
     renew` if it is from setup; they are reloaded within seconds";
-/// The most names of earlier certificates that are remembered.
+/// The most host names to remember that earlier certificates covered and the current one does not.
 const LOST_NAMES_MAX: usize = 32;
 
-/// The problems of a chain. Each cause completes the phrase "the certificate in FILE".
+/// The problems of a certificate chain. Each problem is worded to complete the phrase "the
+/// certificate in FILE".
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Review {
     /// The validity of the first certificate, in milliseconds since the Unix epoch.
     validity: Option<(i64, i64)>,
     defect: Option<String>,
-    /// Causes and next steps.
+    /// Problems that may make some clients reject the chain, each with the operator's next step.
     doubts: Vec<(String, String)>,
     /// The names that clients may be using, including those of earlier certificates.
     #[serde(skip)]
     names: Vec<String>,
-    /// Whether [`CA_FILE`] has vouched for this or an earlier certificate.
+    /// Whether the chain should lead to a CA in [`CA_FILE`]: either it does, or an earlier chain
+    /// did and that file still holds a certificate.
     #[serde(skip)]
     expects_ca: bool,
 }

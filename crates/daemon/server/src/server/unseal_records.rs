@@ -1,5 +1,5 @@
-//! The audit records of unseal secrets. They are written while the server is sealed, and signed
-//! once it is open. A record has the number of a share and the name of a slot, never a secret.
+//! The audit records of attempts to unseal. They are written while the server is sealed, and signed
+//! once it is unsealed. A record has the number of a share and the name of a slot, never a secret.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

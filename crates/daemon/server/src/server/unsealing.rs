@@ -35,7 +35,7 @@ const WRONG_PAUSE: Duration = Duration::from_secs(600);
 /// How often the files of the sources are checked for changes.
 const STAMP_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long `seal` lets the server store its pending records.
+/// How long `seal` lets the server store its pending records during a seal hold.
 const HOLD_FLUSH_TIME_MAX: Duration = Duration::from_secs(2);
 /// The notice that `status` shows after an operator has sealed the server.
 const HELD: &str = "an operator sealed it; run `strongroom unseal`";
@@ -72,7 +72,8 @@ pub trait Secrets: Send + Sync {
     }
 }
 
-/// Completes when the stamp of `secrets` is no longer `seen`.
+/// Completes when the files of `secrets` have changed, so that [`Secrets::stamp`] differs from
+/// `seen`.
 pub(super) async fn changed(secrets: &dyn Secrets, seen: u64) {
     while secrets.stamp() == seen {
         tokio::time::sleep(STAMP_INTERVAL).await;
@@ -246,8 +247,9 @@ impl Server {
         tracing::warn!("an operator sealed the server");
     }
 
-    /// Ends the seal hold `seen`. Fails if a hardware slot has opened the key process, because only
-    /// a passphrase or shares may end a hold.
+    /// Ends the seal hold `seen`, which was in effect when the unseal secret was submitted. Fails
+    /// if a hardware slot has unsealed the key process, because only a passphrase or shares may end
+    /// a hold.
     async fn end_hold(&self, seen: &Option<Arc<Cause>>) -> Result<(), StartError> {
         if seen.is_some() {
             let status = self
@@ -357,7 +359,8 @@ impl Server {
         Err(Obstacle::NeedsOperator(text))
     }
 
-    /// Keeps the failure in the health conditions, also if operators then unseal the server.
+    /// Reports `obstacle` as a health condition, and returns it. The condition remains even if
+    /// operators then unseal the server.
     fn source_failed(&self, obstacle: Obstacle) -> Obstacle {
         auto_unseal::report(self, Some(obstacle.text()));
         obstacle

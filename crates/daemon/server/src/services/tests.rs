@@ -79,9 +79,10 @@ fn every_row_needs_the_action_of_its_name() {
             // ReplaceKey needs this action, because a caller who can change a key's policy controls
             // the key. Each of its steps needs its own action too.
             (ResourceKind::OwnKey, ["kms:PutKeyPolicy"]) => {}
-            // A protection is a setting of its cluster.
+            // The protection of an HSM cluster is one of its settings, so changing it needs the
+            // action that modifies the cluster.
             (ResourceKind::Named(_), ["cloudhsm:ModifyCluster"]) => {}
-            // ReEncryptParameter rewrites versions.
+            // ReEncryptParameter needs this action, because it rewrites a parameter's versions.
             (ResourceKind::Named(_), ["ssm:PutParameter"]) => {}
             // ListIdentityProviders returns the list of ListOpenIDConnectProviders, and adds the
             // issuers that every account trusts.
@@ -129,7 +130,8 @@ fn every_row_needs_the_action_of_its_name() {
                     "iam:SimulatePrincipalPolicy",
                 ],
             ) => {}
-            // An owner needs ShareAccess instead of the first action.
+            // A resource's owner may call these operations with ShareAccess instead of the first
+            // action.
             (ResourceKind::Named(_), [action, "strongroom:ShareAccess"]) => {
                 assert!(*action == of_row(op) || *action == "cloudtrail:LookupEvents");
             }

@@ -82,7 +82,7 @@ pub(super) fn session(bench: &Bench, role: &Made, name: &str, policy: Option<&st
     begun(bench, SessionOf::Role(role.id.clone()), name, policy)
 }
 
-/// A federated user of a user, whose session policy allows nothing.
+/// Returns a federated user's session that `user` has begun. Its session policy allows nothing.
 pub(super) fn federated(bench: &Bench, user: &Made, name: &str) -> Caller {
     let of = SessionOf::FederatedByUser(user.id.clone());
     begun(bench, of, name, Some(NOTHING))

@@ -135,8 +135,8 @@ trait Stage {
     fn look(scene: &Scene) -> String;
 }
 
-/// Returns the final state. The timers run once more, because work that the meeting kept them from
-/// is done at their next tick.
+/// Runs the due key timers once more, and returns the final state. A concurrent act may have made
+/// the timers skip some work, which a real server would do at their next tick.
 async fn end_of<S: Stage>(scene: &Scene) -> String {
     timers::run_due_key_timers(&scene.bench.core).await;
     S::look(scene)

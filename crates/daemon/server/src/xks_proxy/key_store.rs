@@ -51,7 +51,8 @@ impl KeyStore {
         })
     }
 
-    /// Returns the renewals that reload each file when it changes.
+    /// Returns a `Renewal` for the credentials file and one for the password file. Each reloads its
+    /// file when that changes.
     pub fn renewals(self: &Arc<Self>) -> [Renewal; 2] {
         let renewal = |file: &PathBuf, reload: fn(&Self) -> Result<(), FileFault>| {
             let key_store = Arc::clone(self);

@@ -88,7 +88,8 @@ impl Login {
     ) -> Result<R, ErrorResponse> {
         let (result, uri_path) = (call.await, &self.key_store.options.uri_path);
         match &result {
-            // The condition `hsm_down` reports this.
+            // No fault is recorded here, because the health condition `hsm_down` already reports
+            // unavailable HSMs.
             Err(UserError::Unavailable) => {}
             Ok(_) | Err(UserError::Refused(_)) => record_fault(core, uri_path, None),
             Err(fault) => record_fault(core, uri_path, Some(*fault)),

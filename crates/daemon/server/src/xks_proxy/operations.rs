@@ -127,7 +127,8 @@ impl Hsm<'_> {
         ciphertext: &Ciphertext,
         aad: &[u8],
     ) -> Result<Secret<Vec<u8>>, ErrorResponse> {
-        // This proxy returns no metadata, so any metadata is an alteration.
+        // This proxy's Encrypt never returns ciphertext metadata, so a ciphertext that has some was
+        // altered.
         if !ciphertext.metadata.is_empty() {
             return Err(errors::invalid_ciphertext());
         }

@@ -17,7 +17,8 @@ pub(super) const INVITATIONS: &[u8] = b"i/";
 /// Precedes the number of a node, in the key of its announced address. The key exists only if that
 /// address differs, or once differed, from the address in the cluster's list of nodes.
 pub(super) const ADDRESSES: &[u8] = b"a/";
-/// Precedes the number of a node, in the key that names its owning process.
+/// Precedes the number of a node, in the key of the row that names the one process that may act as
+/// that node.
 pub(super) const OWNERS: &[u8] = b"o/";
 /// The prefix of the store's rows. A row's key in the shared store is this prefix followed by its
 /// key in a copy.

@@ -28,7 +28,8 @@ const HEAD_BYTES_MAX: usize = NOTES_BYTES_MAX + 4096;
 /// head and the heartbeat.
 const GROUP_ROWS_MAX: usize = SHARED_WRITES_MAX - 2;
 const GROUP_BYTES_MAX: usize = SHARED_BYTES_MAX - HEAD_BYTES_MAX;
-/// How long a transaction without an answer is sent again. It outlasts an election in etcd.
+/// For how long the leader keeps resending a transaction that gets no answer. This outlasts an
+/// election in etcd.
 const RESEND_TIME_MAX: Duration = Duration::from_secs(8);
 const RESEND_PAUSE: Duration = Duration::from_millis(100);
 
@@ -134,6 +135,7 @@ impl Replica {
     }
 
     /// Makes this node the leader, unless the shared store has a commit that the copy lacks.
+    /// Returns whether this node now leads.
     pub async fn take_over(&self) -> Result<bool, Fault> {
         let _writing = self.writing.lock().await;
         let Some((head, revision)) = self.last_commit() else {

@@ -56,7 +56,8 @@ impl Terms {
         Self(kept.chain([first]).collect())
     }
 
-    /// Format (1), then index (8) ‖ term (8) for each, big-endian, as a sealed record.
+    /// Returns the list as an encrypted record. Its plaintext is format (1), then index (8) ‖ term
+    /// (8) for each term, in big-endian order.
     pub(super) fn seal(&self, records: &SealedStore, old: Expect) -> Result<Vec<u8>, StoreError> {
         let numbers = self.0.iter().flat_map(|first| [first.index, first.term]);
         let mut bytes = vec![FORMAT];

@@ -199,7 +199,8 @@ pub async fn use_invitation(shared: &dyn SharedStore, node: NodeId) -> Result<()
     written.map(drop).ok_or(TransferError::InvitationUsed)
 }
 
-/// Fails if a node leads, or takes over while this waits.
+/// Watches the leader's heartbeat for a while. Fails if it changes, because a node then leads or
+/// has taken over.
 async fn check_idle(shared: &dyn SharedStore, lease: Duration) -> Result<(), TransferError> {
     let before = get(shared, layout::PULSE).await?;
     let wait = before.as_ref().map_or(HANDOVER_TIME, |_| TAKEOVER_TIME);

@@ -57,7 +57,7 @@ impl Manifest {
             Some(_) => unfinished(folder, FILE),
             None => folder.join(FILE),
         };
-        // Usually the file does not exist.
+        // The error is ignored, because usually there is no such file to remove.
         let _removed = fs::remove_file(useless);
         found
     }

@@ -39,7 +39,8 @@ impl Mark {
         Ok((Self(file), sequence))
     }
 
-    /// Notes that the commits up to `sequence` may be acknowledged.
+    /// Writes `sequence` to the mark, without syncing it. The commits up to `sequence` must already
+    /// be durable in the store.
     pub(super) fn advance(&self, sequence: u64) -> io::Result<()> {
         self.0.write_all_at(&encode(sequence), offset(sequence % 2))
     }

@@ -77,7 +77,8 @@ pub enum OpenError {
     Io(#[from] io::Error),
 }
 
-/// The row of `meta`.
+/// The store's counters in the `meta` row: the number of commits that wrote something, and the
+/// count and digest of all keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Totals {
     pub(super) sequence: u64,
@@ -295,7 +296,8 @@ fn finish(connection: Connection) -> rusqlite::Result<()> {
     connection.close().map_err(|(_, error)| error)
 }
 
-/// Returns the version that a program needs to open the file.
+/// Checks that the file is a store that this program can open, and returns the version that a
+/// program needs to open it.
 pub(super) fn check_identity(connection: &Connection) -> Result<StoreVersion, OpenError> {
     if pragma_number(connection, "application_id")? != APPLICATION_ID {
         return Err(OpenError::Damaged("invalid file header"));

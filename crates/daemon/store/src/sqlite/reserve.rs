@@ -31,7 +31,8 @@ pub(super) struct Reserve {
 }
 
 impl Reserve {
-    /// Allocates nothing yet.
+    /// Creates a reserve of `bytes` for the store in `folder`. Nothing is allocated until `take` is
+    /// called.
     pub(super) fn new(folder: &Path, bytes: u64) -> Self {
         Self {
             log: folder.join(WAL_FILE),

@@ -93,7 +93,8 @@ impl Survey {
     }
 }
 
-/// Returns the root of the table's rows, and the root of their keys.
+/// Returns two keyed digests of the table: that of its rows, and that of its keys alone, for
+/// comparison with the index.
 fn read_table(table: Connection, expected: &KeyedRoot) -> rusqlite::Result<(Root, Root)> {
     give_way();
     let (mut root, mut keys) = (Root::default(), Root::default());

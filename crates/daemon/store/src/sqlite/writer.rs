@@ -629,7 +629,8 @@ impl<'a> Transaction<'a> {
         changed.is_some_and(|changed| changed.after.is_none())
     }
 
-    /// Returns `None` if the index lacks the key, and `Some(None)` if its row does not match.
+    /// Looks `key` up in the file. Returns `None` if the index lacks the key, and `Some(None)` if
+    /// the index entry leads to a row that is missing or has another key.
     fn query_place(&self, key: &[u8]) -> Result<Option<Option<Place>>, Error> {
         let mut statement = self.connection.prepare_cached(FIND)?;
         let place = statement.query_row(params![key], |row| {

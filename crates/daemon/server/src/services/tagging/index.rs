@@ -71,7 +71,8 @@ impl Kind {
             .or_else(|| Some((Self::Key, arn.rsplit_once(":key/")?.1.to_owned())))
     }
 
-    /// Locks the index of the caller's resources in the Region called.
+    /// Locks and returns the index of this type of resource, for the caller's account and the
+    /// Region of the call.
     pub(super) async fn index(self, call: &Call<'_>) -> Result<IndexGuard, Failure> {
         fn erase<V: View>(view: Current<V>, part: fn(&mut V) -> &mut TagIndex) -> IndexGuard {
             Box::new(OwnedMappedMutexGuard::map(view, part))

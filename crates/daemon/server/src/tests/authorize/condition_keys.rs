@@ -1138,8 +1138,8 @@ async fn a_key_with_too_many_aliases_is_not_decided_by_them() {
         region: REGION.parse().unwrap(),
         id: key.rsplit('/').next().unwrap().parse().unwrap(),
     };
-    // The quota lets no call create this alias, but a key could exceed the quota if it were lowered
-    // one day.
+    // Store the alias directly, because the quota of aliases lets no call create it. A real key
+    // could have too many aliases if the quota were lowered one day.
     let one_more = Changes::default().put_key_alias(&name, "alias/50");
     bench.core.records.commit(one_more).await.unwrap();
     let answer = bench.call_with(&user, "DescribeKey", &describe).await;

@@ -43,7 +43,7 @@ fn explicit(policy_type: &str) -> Result<(), String> {
     ))
 }
 
-/// The same denial for a key of another account whose key policy allows the caller.
+/// As `without`, but for a key of another account whose key policy allows the caller.
 fn this_without(policy_type: &str) -> Result<(), String> {
     Err(format!(
         "this resource because no {policy_type} allows the {DESCRIBE} action"
@@ -602,7 +602,8 @@ async fn a_policy_names_only_services_that_exist() {
     }
 }
 
-/// A policy outlives the configuration that it was written under.
+/// A stored key policy keeps allowing a service principal after that service has been removed from
+/// the server's configuration.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stored_policy_goes_on_naming_a_service_that_is_gone() {
     let mut bench = Bench::new().await;

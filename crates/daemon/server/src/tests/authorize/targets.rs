@@ -321,7 +321,7 @@ async fn a_service_has_what_the_key_policy_gives_it() {
     assert_eq!(end(denied).unwrap_err().0, DENIED);
 }
 
-/// An operation whose author has forgotten its targets.
+/// A faulty operation, whose `targets` names no resource to authorize.
 struct Forgetful;
 
 impl Operation for Forgetful {

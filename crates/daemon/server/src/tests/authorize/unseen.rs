@@ -210,7 +210,8 @@ async fn forbidden_and_missing_keys_are_refused_after_the_same_delay() {
     let delay =
         |operation: &str, input: Value| delay_of(bench.call_with(&stranger, operation, &input));
 
-    // A caller's own account has nothing to hide.
+    // A missing key of the caller's own account is reported without the delay that hides whether
+    // another account's key exists.
     let own = delay("DescribeKey", json!({"KeyId": NO_KEY}));
     assert_eq!(own, Duration::ZERO);
 

@@ -1,4 +1,4 @@
-//! Meetings of changes to keys, their grants and their aliases.
+//! Tests of concurrent changes to keys, their grants and their aliases.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Meetings of a user's calls with changes that take the user's permissions away.
+//! Tests of a user's calls that run concurrently with changes that take the user's permissions
+//! away.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

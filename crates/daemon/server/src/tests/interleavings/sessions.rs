@@ -1,4 +1,4 @@
-//! Meetings of calls that begin a session with changes that end the permission for it.
+//! Tests of calls that begin a session while a concurrent change ends the permission to do so.
 
 use std::sync::Arc;
 

@@ -52,7 +52,9 @@ async fn a_change_of_the_approvers_needs_their_approval_and_ends_earlier_signatu
     let delete = || send(&bench, "kms:ScheduleKeyDeletion", &deletion);
     sign(&bench, &awaited(delete().await), &["bob", "carol"]).await;
 
-    // The arguments of a request omit binary values, so its text must bind the key by itself.
+    // An approval request omits binary values from its list of arguments. The text that approvers
+    // sign must still depend on the new approver's public key, so that an approval for one public
+    // key cannot be used for another.
     let with_key_of = |owner| json!({"Add": [entry("dana", owner)], "Remove": ["carol"]});
     let approved = awaited(send(&bench, UPDATE, &with_key_of("carol")).await);
     sign(&bench, &approved, &["alice", "bob"]).await;

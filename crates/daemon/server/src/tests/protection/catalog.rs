@@ -61,7 +61,7 @@ const IMMEDIATE: [&str; 20] = [
     "tagging:UntagResources",
 ];
 
-/// What no single person may take from a key, read from the store.
+/// The stored properties of a protected key that nobody may take away without approval.
 #[derive(Debug, PartialEq)]
 struct Substance {
     first_material: Option<(Vec<u8>, bool)>,
@@ -297,7 +297,8 @@ async fn no_other_operation_takes_anything_from_a_key_that_it_is_aimed_at() {
             false => (key.clone(), aimed_at(&key, shapes.unwrap().input, "")),
         };
         let before = substance(&bench, &key).await;
-        // Most are refused, because a key is not what they act on.
+        // The result is ignored. Most of these calls are refused, because their operations act on
+        // other resources than keys.
         if op.service.json.is_none() && op.service.query.is_some() {
             let members = input.as_object().unwrap().iter();
             let form = members.filter_map(|(name, value)| Some((name.as_str(), value.as_str()?)));

@@ -18,7 +18,8 @@ async fn report(bench: &Bench, finished: BTreeMap<String, Option<ObjectCounts>>)
     bench.message(&report).await.unwrap().counts
 }
 
-/// Answers the only task, which must be for the bucket `orders` and for `key`.
+/// Reports, as the gateway does, that `versions` object versions use the KMS key `key`. The service
+/// must have asked for exactly one count: that of `key` in the bucket `orders`.
 async fn count(bench: &Bench, key: &str, versions: u64) {
     let [task] = <[CountTask; 1]>::try_from(report(bench, BTreeMap::new()).await).unwrap();
     assert_eq!(task.bucket.name, "orders");

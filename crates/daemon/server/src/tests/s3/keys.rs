@@ -224,7 +224,7 @@ async fn sse_s3_keys_are_bound_to_their_bucket_and_survive_domain_key_rotation()
     assert_eq!(opened.plaintext, created.plaintext);
     let refused = bench.message(&open("f0")).await.err();
     assert_eq!(refused.map(|error| error.code), Some(Code::AccessDenied));
-    // The service's key is not listed.
+    // The key that S3 itself owns is not among the account's KMS keys.
     let keys = bench.call("ListKeys", &json!({})).await.unwrap();
     assert_eq!(keys["Keys"], json!([]));
 }
