@@ -26,7 +26,8 @@ pub enum StoreVersion {
     V5 = 5,
 }
 
-/// A row that makes programs older than its version refuse the store. It is never removed.
+/// A row that requires a stored version. Programs that do not support that version refuse the
+/// store. The row is never removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Marker {
     /// The upgrade to this version was finalized.
@@ -40,7 +41,8 @@ impl StoreVersion {
     /// The newest version that this program supports.
     pub const NEWEST: Self = Self::V5;
 
-    /// The oldest version with which a server answers calls. It migrates an older store to this one.
+    /// The oldest stored version with which a server answers calls. The server first migrates an
+    /// older store to this version.
     pub const OLDEST_SERVED: Self = Self::V4;
 
     /// Returns the version with this number, if this program supports it.

@@ -223,7 +223,8 @@ fn hold(confined: Confined, seed: u64) {
     threads::park_forever();
 }
 
-/// The same arithmetic as in tests/it/memory.rs.
+/// Returns the byte pattern of `seed`. It must match `pattern` in tests/it/memory.rs, which
+/// searches this process for the result.
 #[inline(never)]
 fn pattern(seed: u64) -> [u8; 32] {
     let mut state = black_box(seed) * 2 + 1;

@@ -250,8 +250,9 @@ fn largest(
     }
 }
 
-/// Returns the next size to try: first the limit, then ever smaller sizes, because part of the
-/// limit may already be in use.
+/// Returns the size to try after mapping `bytes` has failed: at most `granted`, the limit on locked
+/// memory, and at least an eighth less than `bytes`. Sizes below the limit are tried too, because
+/// part of it may already be in use. The result is never below [`ARENA_BYTES_MIN`].
 fn smaller(bytes: usize, granted: usize, page_bytes: usize) -> usize {
     let next = granted.min(bytes - bytes / 8);
     (next & !(page_bytes - 1)).max(ARENA_BYTES_MIN)

@@ -117,7 +117,7 @@ struct Pending {
     seal: Seal,
     contents: Contents,
     shares: Vec<Vec<u8>>,
-    /// The initial position of a new domain's store.
+    /// The initial anchor position of the store, if this change creates the domain.
     first: Option<Position>,
 }
 
@@ -468,7 +468,9 @@ impl KeyEngine {
             domain,
             public_keys,
         } = contents;
-        // Shares must not outlast their slot. They do outlast its marking as tested on another node.
+        // Discard the shares that were collected for a test if the slots have changed, because
+        // their slot may be gone. If another node has only marked a slot as tested, the public keys
+        // are the same, and the shares stay.
         if control.public_keys != public_keys {
             control.shares_in_test.clear();
         }
@@ -527,7 +529,8 @@ impl KeyEngine {
 }
 
 impl ControlState {
-    /// Keeps `key`, unless its slot was removed while it was being opened.
+    /// Adds `key` to `slot_keys`, unless it is there already, or its slot was removed from the seal
+    /// while the slot was being opened.
     fn remember(&mut self, key: SlotKey) {
         let public = key.public();
         if self.public_keys.contains(&public) && !self.has_key(&public) {

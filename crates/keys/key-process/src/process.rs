@@ -346,7 +346,8 @@ fn passed_self_tests() -> Option<u32> {
     u32::try_from(self_test::Check::ALL.len()).ok()
 }
 
-/// Completes the `current` memory protections with those that were established at start.
+/// Returns all protections for a status report: `current`, the memory protections that hold now,
+/// followed by the other protections as they were at start.
 fn described(mut current: Vec<Protection>, at_start: Protections) -> Vec<Protection> {
     for (name, held) in at_start.describe() {
         if !current.iter().any(|protection| protection.name == name) {

@@ -37,7 +37,8 @@ pub trait Answers: Sync {
     /// Precomputes one spare RSA key pair. The slow worker calls this when it is idle.
     fn make_spare(&self);
 
-    /// Returns whether the last request has been answered, which ends the process.
+    /// Returns whether the process must end once the lane has sent its replies. An HSM returns true
+    /// after it was terminated.
     fn is_over(&self) -> bool {
         false
     }

@@ -71,8 +71,8 @@ pub fn spawn(
     });
     create(&stack, job)?;
     std::mem::forget(stack);
-    // This returns only once the thread runs, because the thread sends before it drops its sender,
-    // and a panic before that ends the process.
+    // The result is ignored, because `recv` cannot fail: the thread sends before it drops its
+    // sender, and a panic before that ends the process.
     let _running = running.recv();
     Ok(())
 }

@@ -20,7 +20,8 @@ pub const PRIVATE_MODE: u32 = 0o600;
 /// Ends the name of a draft from [`Draft::in_folder`].
 pub const DRAFT_SUFFIX: &str = ".new";
 
-/// The next content of a file, under a temporary name. Dropping it leaves the target unchanged.
+/// The next content of a file, the *target*, under a temporary name. Dropping the draft leaves the
+/// target unchanged.
 pub struct Draft {
     file: File,
     path: PathBuf,
@@ -80,7 +81,9 @@ impl Draft {
         self.sync_name()
     }
 
-    /// Replaces a derived file without waiting for the disk. A power failure may damage it.
+    /// Replaces the target without waiting for the disk. A power failure may damage the file.
+    ///
+    /// Use it only for a file that can be made again, such as an index.
     pub fn replace_unsynced(mut self) -> io::Result<()> {
         self.rename()
     }
@@ -118,7 +121,8 @@ impl Write for Draft {
 impl Drop for Draft {
     fn drop(&mut self) {
         if !self.is_renamed {
-            // The error that ended the draft is the one to report.
+            // A failure to remove the draft is ignored. The caller reports the error that made it
+            // abandon the draft.
             let _removed = fs::remove_file(&self.path);
         }
     }

@@ -1,4 +1,5 @@
-//! The name of the history that begins when a restored server is resumed.
+//! The ID of a backup history: the series of backup and journal files that one server writes. A
+//! restored server begins a new history when it is resumed.
 
 use std::fmt;
 

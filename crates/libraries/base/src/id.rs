@@ -8,7 +8,7 @@ use std::str::FromStr;
 use crate::env::Random;
 use crate::hex;
 
-/// The characters of a UUID (RFC 9562 §4).
+/// The length of a UUID's text, in characters (RFC 9562 §4).
 const UUID_LENGTH: usize = 36;
 /// The offsets of the dashes in a UUID.
 const UUID_DASHES: [usize; 4] = [8, 13, 18, 23];

@@ -41,7 +41,9 @@ pub fn hex(text: &str) -> Option<Vec<u8>> {
 }
 
 /// As [`hex`], but also accepts dashes, and makes no copy of a secret. It fills `out` as far as the
-/// digits reach, and returns their number, which may be too high or too low for `out`.
+/// digits reach.
+///
+/// Returns the number of digits, which may be too high or too low for `out`.
 pub fn hex_into(text: &str, out: &mut [u8]) -> Option<usize> {
     let text = trim(text);
     let unprefixed = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));

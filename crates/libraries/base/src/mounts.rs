@@ -21,7 +21,7 @@ const FSTAB: &str = "/etc/fstab";
 pub struct MountGuard {
     folder: PathBuf,
     data: PathBuf,
-    /// The file that holds the path of the mount point.
+    /// The file in the data folder that remembers the mount point at which a check found the disk.
     record: PathBuf,
 }
 

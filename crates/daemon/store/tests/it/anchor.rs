@@ -1,5 +1,8 @@
-//! An engine's promises about its anchor: each transaction obtains one statement, nothing changes without a statement,
-//! and an outdated or altered row is never returned as the current row.
+//! Tests of a storage engine with its anchor, the protection against rollback. A *statement* is an
+//! authenticated record of the store's *root*, which is a digest of all rows.
+//!
+//! Each transaction obtains one statement, nothing changes without a statement, and an outdated or
+//! altered row is never returned as the current row.
 
 use std::fs;
 use std::io;
@@ -25,7 +28,8 @@ pub(crate) struct RecordingAnchor(Mutex<Notes>);
 
 #[derive(Default)]
 struct Notes {
-    /// Base and root of each statement.
+    /// The arguments of each successful `advance`: the last committed sequence number, and the new
+    /// root.
     asked: Vec<(u64, Root)>,
     published: Vec<u64>,
     refusal: Option<StoreError>,
@@ -168,7 +172,8 @@ fn a_commit_without_a_statement_changes_nothing() {
     each(|engine| {
         must(engine, rows_of_a());
         let before = root(engine);
-        // Measured, but not anchored.
+        // `root` has called `measure`. From then on, the engine refuses commits until an anchor is
+        // attached.
         assert_eq!(
             commit(engine, [put(b"a", Expect::At(1), b"2")]),
             Err(StoreError::Unanchored)
@@ -196,7 +201,7 @@ fn an_engine_that_was_never_measured_cannot_be_anchored() {
     each(|engine| {
         let attach = || try_attach_anchor(engine, statement(FIRST)).map(drop);
         assert_eq!(attach(), Err(StoreError::Unanchored));
-        // This measures the engine.
+        // `saved_statement` calls `measure`, after which an anchor can be attached.
         assert_eq!(saved_statement(engine), None);
         assert_eq!(attach(), Ok(()));
     });
@@ -265,8 +270,8 @@ fn a_store_knows_its_root_and_statement_when_it_opens_again() {
     assert_eq!(saved_statement(&store), Some("statement 12".to_owned()));
 }
 
-/// Returns a value as long as a sealed value. `head` fills it, so the first bytes, which a row's identity covers,
-/// distinguish it from other values.
+/// Returns a value as long as an encrypted record, filled with the byte `head`. The store
+/// identifies a row's value by its first bytes, so values must differ there.
 pub(crate) fn value(head: u8) -> Vec<u8> {
     vec![head; 60]
 }

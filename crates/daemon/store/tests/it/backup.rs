@@ -64,7 +64,7 @@ fn a_store_in_use_is_copied_as_it_was_at_one_moment() {
     assert_eq!(inventory.unwrap().rows, 499);
 
     let copied = open(&to);
-    // The root stands for every key, version and value.
+    // The root is a digest of every key, version and value, so equal roots mean equal rows.
     assert_eq!(root(&copied), before);
     assert!(copied.health().absence_proved && copied.health().writable);
     assert_eq!(copied.get(b"later"), Ok(None));

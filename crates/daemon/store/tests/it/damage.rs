@@ -128,7 +128,8 @@ fn pages_of_records(folder: &Path, file: &[u8]) -> Vec<BTreeSet<usize>> {
     (0..RECORDS).map(pages_of).collect()
 }
 
-/// Page 1, which describes the file, and the inner pages of the trees.
+/// Returns whether reads of many records depend on `page`, counted from 0. That holds for the first
+/// page, which describes the file, and for the inner pages of the b-trees.
 fn is_shared(file: &[u8], page: usize) -> bool {
     page == 0 || matches!(file[page * PAGE_BYTES], INNER_INDEX_PAGE | INNER_TABLE_PAGE)
 }
@@ -256,7 +257,8 @@ fn a_changed_byte_of_the_file_is_noticed_or_changes_no_answer() {
     assert!(total.damaged > 0 && total.unharmed_pages > total.flips);
 }
 
-/// The files of a store as a crash would leave them: most of it is still in the log.
+/// Returns the files of a store as a crash would leave them, with most of the data still in the
+/// write-ahead log.
 fn crashed() -> HashMap<&'static str, Vec<u8>> {
     let folder = scratch();
     let store = seal(open(folder.path()));

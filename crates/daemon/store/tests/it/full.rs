@@ -165,7 +165,7 @@ fn no_other_program_can_take_the_reserve_and_it_returns_with_free_space() {
     let (mut store, mut end) = (try_open(&path, options).unwrap(), 0);
     for round in 0..3_u8 {
         must(&store, [put(&[round], Expect::Absent, b"ordinary")]);
-        // Waits for the checkpoint that may follow.
+        // The commit above may trigger a checkpoint. This empty commit waits for it to end.
         must(&store, []);
         if round == 2 {
             drop(store);

@@ -1,4 +1,5 @@
-//! The contract on every engine, and what each layer promises beyond it.
+//! Tests of the store: the properties that every storage engine must have (`contract`), and what
+//! each layer promises beyond them.
 
 #![allow(
     clippy::unwrap_used,

@@ -1,4 +1,5 @@
-//! A copy that follows its original through files of changed rows.
+//! Tests that a copy of a store stays equal to its original by applying files of changed rows, as a
+//! standby does with the journal.
 
 use std::collections::BTreeSet;
 use std::io::Cursor;
@@ -76,7 +77,7 @@ fn a_copy_takes_exactly_the_changes_of_its_original() {
         assert_eq!(replay(Some(others)), Err(StoreError::Damaged));
         assert_eq!(root(&copy), base);
     }
-    // A standby repeats a file after a crash.
+    // After a crash, a standby may apply the same file again, so that must succeed too.
     for _ in 0..2 {
         assert_eq!(replay(Some(keys.clone())), Ok(()));
         assert_eq!(copy.scan(b"", None, 10), original.scan(b"", None, 10));
@@ -111,7 +112,8 @@ fn a_draft_becomes_a_store_only_with_all_changes_since_a_full_file() {
         &original,
         [b"a", b"b", b"c"].map(|key| put(key, Expect::Absent, &value(1))),
     );
-    // The keys of each file, and whether it applies.
+    // Each case is a sequence of files. A file is given as its row keys (one letter each, or `*`
+    // for all rows), and whether the copy must accept it.
     let cases: [&[(&str, bool)]; 4] = [
         &[("abdx", true), ("abd", true)],
         &[("*", true)],

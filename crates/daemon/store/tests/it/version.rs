@@ -1,4 +1,5 @@
-//! Markers change the numbers that older programs check, in the same transaction.
+//! Tests of markers, the rows that record the stored version. The transaction that writes a marker
+//! must also raise the format numbers that older programs check.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -98,7 +98,8 @@ impl Heap {
         ordinary.map_or(usize::MAX, Space::unfragmented_bytes)
     }
 
-    /// Allocates for a key process, in the best memory that is left.
+    /// Allocates in `arena`, or in the fallback if that fails. Inside [`Heap::in_ordinary`], it
+    /// uses only ordinary memory, if any was added.
     fn allocate(&self, arena: &Space, layout: Layout) -> *mut u8 {
         if let Some(ordinary) = self.ordinary.get().filter(|_| IS_ORDINARY.get()) {
             return ordinary.allocate(layout);
@@ -145,9 +146,9 @@ impl Heap {
     /// allocation ends the process, so code that retains client data must reject it in time.
     pub fn free_bytes(&self) -> usize {
         let free = self.space().map_or(usize::MAX, Space::free_bytes);
-        // Other processes may take the secret pages, so only the locked fallback is guaranteed. It
-        // is as large as the arena. After subtracting what the fallback has handed out, the
-        // fallback alone can therefore supply the result.
+        // Other processes may take the secret pages, so only the locked fallback is guaranteed. The
+        // fallback is as large as the arena. Subtracting the bytes in use there therefore gives an
+        // amount that the fallback could supply on its own.
         free.saturating_sub(
             self.fallback
                 .get()

@@ -10,7 +10,8 @@ pub(super) struct Runs {
     /// One bit per page, set while the page is in use.
     used: Box<[AtomicU64]>,
     pages: usize,
-    /// The number of the first page counted from address zero, for alignment.
+    /// The address of the first page divided by the page size. Alignment applies to addresses, so
+    /// it must take this offset into account.
     first: usize,
     /// The number of set bits in `used`.
     used_pages: AtomicUsize,
@@ -30,7 +31,8 @@ impl Runs {
         }
     }
 
-    /// Takes `count` free pages in a row whose first lies at a multiple of `align` pages.
+    /// Takes `count` consecutive free pages, starting at an address that is a multiple of `align`
+    /// pages. Returns the index of the first page.
     pub(super) fn take(&self, count: usize, align: usize) -> Option<usize> {
         let _held = self.lock.hold();
         let mut at = 0;

@@ -29,8 +29,8 @@ struct Spans {
 }
 
 impl Space {
-    /// Takes permanent ownership of `mapping`. The tables come from the global allocator, so they
-    /// lie outside the mapping.
+    /// Takes permanent ownership of `mapping`. The metadata of its pages comes from the global
+    /// allocator, and so lies outside the mapping.
     pub(super) fn new(mapping: Mapping, kernel_page_bytes: usize) -> Self {
         let length = mapping.protection().bytes;
         let pages = length / PAGE_BYTES;
@@ -52,7 +52,7 @@ impl Space {
         self.offset(address).is_some()
     }
 
-    /// As [`super::Arena::page_bytes`].
+    /// Returns the kernel's page size in bytes, which is the granularity of guard pages.
     pub(super) fn kernel_page_bytes(&self) -> usize {
         self.kernel_page_bytes
     }

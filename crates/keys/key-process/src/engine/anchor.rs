@@ -37,7 +37,8 @@ struct SequenceBounds {
     issued: u64,
 }
 
-/// Returns the initial position of a store with `root`.
+/// Returns the initial position of a store. `root` is the digest of its rows, and `seal` the
+/// version of `hsm.seal`.
 pub(super) fn first_of(root: [u8; 32], seal: u64) -> Position {
     Position {
         epoch: 0,
@@ -177,7 +178,7 @@ impl Anchor {
     }
 
     /// Compares the store with its anchor, and with the positions that this process has issued. If
-    /// they match, the store continues from its position.
+    /// they match, this process takes the store's position as the last committed one.
     pub(super) fn compare(&self, genuine: &Verified, seal: u64) -> Fit {
         let mut state = self.state();
         let fit = match genuine.fit(seal) {
@@ -213,7 +214,8 @@ impl Anchor {
         })
     }
 
-    /// Issues a position in a new epoch, later than all known positions.
+    /// Accepts a mismatched store for an operator: issues a position for its present rows, in a new
+    /// epoch and later than all known positions. Fails if the store was found to match its anchor.
     pub(super) fn accept(&self, genuine: &Verified, seal: u64) -> Outcome<Position> {
         let mut state = self.state();
         if state.is_compared {
@@ -234,7 +236,8 @@ impl Anchor {
         Ok(position)
     }
 
-    /// Continues from `position`, which this process created.
+    /// Takes `position`, which this process created, as the last committed one. The store then
+    /// counts as matching its anchor, without a comparison.
     pub(super) fn begin(&self, position: &Position) {
         let mut state = self.state();
         state.continue_from(position);

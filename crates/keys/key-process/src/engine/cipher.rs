@@ -27,7 +27,8 @@ struct Derived {
 }
 
 impl MessageKey {
-    /// Prepares `material` for key derivation, bound to `identity`.
+    /// Prepares `material` for key derivation. `identity` names the KMS key and enters every
+    /// derivation, so two KMS keys with equal material derive different message keys.
     pub(super) fn new(material: &[u8], identity: &[u8]) -> Self {
         let material = HmacSha256::new(material);
         let material_id = derive_material_id(&material, identity);

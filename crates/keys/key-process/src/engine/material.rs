@@ -155,7 +155,8 @@ pub(super) fn random_bytes(random: &dyn Random, length: usize) -> Secret<Vec<u8>
     bytes
 }
 
-/// The identifier of `material` under `identity`.
+/// Returns the identifier of `material` in the key that `identity` names. Equal material has
+/// another identifier in a key with another identity.
 pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> MaterialId {
     match Kind::of(spec) {
         // For an HMAC key, the identifier is derived from a hash of the material. If it were
@@ -178,8 +179,8 @@ pub(super) fn material_id(spec: Spec, material: &[u8], identity: &[u8]) -> Mater
     }
 }
 
-/// The identifier of the material that is prepared in `key`. Never pass the material of an HMAC key,
-/// which [`material_id`] hashes first.
+/// Returns the identifier of the material with which `key` was initialized. Never pass the material
+/// of a KMS HMAC key directly: [`material_id`] must hash it first.
 pub(super) fn derive_material_id(key: &HmacSha256, identity: &[u8]) -> MaterialId {
     let mut id = [0; 32];
     kdf::kbkdf(key, MATERIAL_ID_LABEL, &[identity], &mut id);

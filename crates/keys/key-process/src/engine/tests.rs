@@ -181,7 +181,7 @@ fn reopened(seal: &[u8]) -> KeyEngine {
     engine
 }
 
-/// An engine whose store was not compared with its anchor.
+/// Returns an engine that has unsealed `seal`, but has not compared a store with its anchor yet.
 fn unsealed(seal: &[u8]) -> KeyEngine {
     let engine = engine();
     call(&engine, &LoadSeal { seal }).unwrap();

@@ -1,4 +1,5 @@
-//! Identifies the process at the other end of a Unix socket, which the seccomp filter allows an HSM.
+//! Identifies the process at the other end of a Unix socket. The seccomp filter of an HSM allows
+//! the system call for this.
 
 use std::os::fd::{AsRawFd, BorrowedFd};
 

@@ -24,7 +24,7 @@ const SHARDS: usize = 32;
 /// is used often is offered often, and so still gets in soon.
 const SMALL_KEYS_PER_ADMISSION: usize = 32;
 
-/// Unwrapped keys by the salt of their token.
+/// Unwrapped keys, indexed by the random salt in their token (the key's encrypted form).
 pub struct KeyCache<K> {
     entries: Cache<[u8; SALT_LENGTH], Arc<Entry<K>>, Bytes<K>>,
     /// The number of small keys (at most [`PLACE_BYTES`]) that were offered since the cache was

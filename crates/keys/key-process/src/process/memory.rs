@@ -14,9 +14,10 @@ use crate::arena::{Arena, ArenaError, Heap, Kernel, Memory, MemoryProtection, Sc
 /// The requested size of the arena; the kernel may grant less. Most of it caches unwrapped keys:
 /// 65,536 symmetric keys, as many as the service keeps records of, take 64 MiB.
 const ARENA_BYTES_WANTED: usize = 112 << 20;
-/// If locking the scratch memory for passphrases would leave the arena less than this, the arena
-/// gets all lockable memory instead. So small an arena would cache too few keys, and unwrapping
-/// them again and again is worse than scratch memory that can be swapped.
+/// The smallest arena for which the scratch memory for passphrases is reserved first. If that order
+/// leaves the arena less, the arena is mapped first and gets all lockable memory. So small an arena
+/// would cache too few keys, and unwrapping them again and again is worse than scratch memory that
+/// can be swapped.
 const ARENA_BESIDE_SCRATCH_BYTES_MIN: usize = 8 << 20;
 
 /// Maps the arena, of at least `least` bytes, and the scratch memory for passphrases. Call it

@@ -134,7 +134,7 @@ pub struct Connections<S> {
     /// The number of connections, and the number of lanes that serve them.
     count: AtomicUsize,
     lanes: AtomicUsize,
-    /// The second of [`Handler::now`] in which the last sweep began.
+    /// When the last check for timeouts began, in whole seconds of [`Handler::now`].
     swept: AtomicU64,
 }
 
@@ -324,7 +324,7 @@ impl<S: Send + Sync> Connections<S> {
         }
     }
 
-    /// Ends one connection that can be spared, and returns whether there was one.
+    /// Closes one connection that is evictable or has timed out, and returns whether there was one.
     fn make_room<H: Handler<State = S>>(&self, handler: &H) -> bool {
         let mut places = self.places.iter();
         places.any(|place| self.evict_if(handler, place, |standing| standing != Standing::Active))

@@ -22,7 +22,8 @@ const PLACES: [(&str, u64); 5] = [
     ("ordinary memory", SEED + 4),
 ];
 
-/// The same arithmetic as in examples/jailed.rs.
+/// Returns the byte pattern of `seed`. It must match `pattern` in examples/jailed.rs, which puts
+/// the result in the child's memory.
 fn pattern(seed: u64) -> [u8; 32] {
     let mut state = seed * 2 + 1;
     std::array::from_fn(|_| {
@@ -81,7 +82,8 @@ fn found_by_prefix(memory: &[u8], length: usize) -> Vec<&'static str> {
         .collect()
 }
 
-/// Everything that `read` gets of the mappings of `pid`, page by page.
+/// Calls `read` for each page in the readable mappings of the process `pid`, and returns the
+/// content of the pages for which it succeeded.
 fn readable_memory(pid: u32, read: impl Fn(u64, &mut [u8]) -> bool) -> Vec<u8> {
     let mut memory = Vec::new();
     let mut page = [0; CHUNK_BYTES];

@@ -6,8 +6,8 @@ use super::is_blank;
 
 /// Resolves a path from a configuration file in `folder`, ignoring surrounding white space.
 pub fn configured(folder: &Path, path: &Path) -> Result<PathBuf, &'static str> {
-    // Check whether the path exists only if it has surrounding white space, because an access to
-    // its disk may hang. A path that exists with the white space is not trimmed.
+    // A path that exists with its surrounding white space is not trimmed. The disk is asked only
+    // about paths that have such white space, because an access to it may hang.
     let text = path
         .to_str()
         .filter(|text| text.trim_matches(is_blank) == *text || is_absent(&folder.join(path)));

@@ -12,7 +12,8 @@ use crate::sqlite::keys::KeyHash;
 use crate::sqlite::snapshot::Row;
 
 impl Writer {
-    /// See [`Engine::overwrite`](crate::Engine::overwrite).
+    /// Replaces rows of the local copy with `rows` from the shared store, whatever their versions.
+    /// Implements [`Engine::overwrite`](crate::Engine::overwrite).
     pub(super) fn overwrite(&mut self, mut rows: Overwrites) -> Result<Outcome, StoreError> {
         self.check_writable()?;
         let shared = Arc::clone(&self.shared);

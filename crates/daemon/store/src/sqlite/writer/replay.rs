@@ -21,7 +21,8 @@ impl From<BackupFault> for Failure {
 }
 
 impl Writer {
-    /// See [`Engine::replay`](crate::Engine::replay).
+    /// Applies the rows and the anchor statement of a backup or journal file, or changes nothing if
+    /// the result does not match the file. Implements [`Engine::replay`](crate::Engine::replay).
     pub(super) fn replay(&mut self, replay: Replay) -> Result<Outcome, StoreError> {
         self.refusal().map_or(Ok(()), Err)?;
         let shared = Arc::clone(&self.shared);
@@ -71,7 +72,8 @@ impl Transaction<'_> {
             .and_then(|()| write_statement(self.connection, &inventory.statement))
             .map_err(|error| failure::of_transaction(&error))?;
         let statement = Statement {
-            // The sequence is read only while a store has an anchor, and this store has none.
+            // A placeholder: the sequence is read only while a store has an anchor, and this store
+            // has none.
             sequence: 0,
             bytes: inventory.statement,
         };

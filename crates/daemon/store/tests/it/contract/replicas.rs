@@ -15,8 +15,9 @@ use crate::replica::cluster::{Node, cluster};
 
 /// The rows that replicas keep for themselves.
 const OWN_ROWS: [&[u8]; 2] = [&[Table::Head.number()], &[Table::Terms.number()]];
-/// The commits that a replica leads for. A takeover uses up a sequence number, so a property that
-/// checks sequence numbers must fit within this many commits.
+/// How many commits a replica makes as the leader before the next replica takes over. A takeover
+/// uses up a sequence number, so a test that checks sequence numbers must fit within this many
+/// commits.
 const COMMITS_PER_TERM: usize = 5;
 
 pub(super) struct Replicas {
@@ -41,7 +42,8 @@ impl Replicas {
         self.on(self.calls.fetch_add(1, Ordering::Relaxed), call)
     }
 
-    /// Runs `call` once the node has caught up, on a thread outside any runtime.
+    /// Runs `call` with the node that `turn` selects, once that node has caught up. It uses a new
+    /// thread, which is outside any async runtime.
     fn on<T: Send>(&self, turn: usize, call: impl AsyncFnOnce(&Node) -> T + Send) -> T {
         let node = &self.nodes[turn % 3];
         let run = || {

@@ -14,7 +14,7 @@ use strongroom_store::{
 };
 use tokio::task::JoinHandle;
 
-/// Twice the default.
+/// The duration of the leader's lease: twice the default.
 pub(crate) const LEASE: Duration = Duration::from_secs(10);
 pub(crate) const HISTORY: HistoryId = [1; 16];
 const ROOT_KEY: [u8; 32] = [2; 32];
@@ -110,7 +110,8 @@ impl SharedStore for Connection {
     }
 }
 
-/// Returns `copy`, anchored.
+/// Attaches a fake anchor to `copy`, the engine that holds a node's local copy of the shared store,
+/// and returns the engine.
 pub(crate) async fn anchored(copy: impl Engine + 'static) -> Arc<dyn Engine> {
     let root = copy.measure(&Secret::new(ROOT_KEY)).unwrap().root;
     let anchor = Arc::new(Counting(AtomicU64::new(0)));
@@ -178,7 +179,8 @@ impl Node {
         *self = Self::start(shared, self.id, Arc::clone(&self.copy));
     }
 
-    /// Waits until the copy has the shared store's last commit, or is known to be unable to.
+    /// Waits until the node's local copy has the shared store's last commit, or until a fault shows
+    /// that it cannot catch up.
     pub(crate) async fn catch_up(&self) -> Result<(), Fault> {
         for _ in 0..10_000 {
             if self.replica.confirm().await?.position == self.replica.progress().position {

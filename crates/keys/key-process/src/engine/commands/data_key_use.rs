@@ -11,7 +11,7 @@ use strongroom_key_protocol::scheme::EncryptionScheme;
 
 use crate::engine::{KeyEngine, Outcome};
 
-/// Leaves room in the reply's frame for a padding or a tag.
+/// The most data in one AES command. It leaves room in the reply's frame for padding or a tag.
 const DATA_BYTES_MAX: usize = FRAME_LENGTH_MAX - 1024;
 
 impl KeyEngine {
@@ -57,7 +57,8 @@ impl KeyEngine {
     }
 }
 
-/// Returns `None` if the tag or the padding is wrong.
+/// Encrypts or decrypts the data of `message` with the AES key `key`. Returns `None` if decryption
+/// finds a wrong tag or wrong padding.
 fn apply(key: &[u8], message: &AesMessage<'_>) -> Result<Option<Secret<Vec<u8>>>, WrongLength> {
     let (data, tag_length) = (message.data, usize::from(message.tag_length));
     if data.len() > DATA_BYTES_MAX || key.len() != usize::from(message.key_length) {

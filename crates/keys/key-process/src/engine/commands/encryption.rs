@@ -67,7 +67,8 @@ impl KeyEngine {
         }
     }
 
-    /// Encrypts with a symmetric key. `maker` records the operation in the ciphertext.
+    /// Encrypts with a symmetric key. `maker` is written to the ciphertext's header, and tells
+    /// whether an encryption or a data key operation produced it.
     pub(super) fn seal_message(
         &self,
         key: &MessageKey,
@@ -127,8 +128,8 @@ fn decrypt_with(key: EncryptionKey<'_>, ciphertext: &[u8]) -> Outcome<Secret<Vec
         EncryptionKey::Sm2(pair) => pair.decrypt(ciphertext),
     };
     match opened {
-        // Anyone can encrypt an empty plaintext to a public key, but no command here produces one
-        // or could return it.
+        // An empty plaintext is refused. Anyone can encrypt one to a public key, but no command
+        // here encrypts or can return an empty plaintext.
         Ok(plaintext) if !plaintext.expose().is_empty() => Ok(plaintext),
         Ok(_) | Err(Unauthentic) => Err(Code::CiphertextRefused),
     }

@@ -81,8 +81,8 @@ impl KeyEngine {
     }
 }
 
-/// Validates the attributes of a new key. The caller must own it, and it must be neither a wrapping
-/// key nor a generated secret, which have their own commands.
+/// Validates the attributes of a new key, whose owner must be the service's session. It refuses
+/// wrapping keys, MFA seeds and generated signing secrets, which have their own commands.
 pub(super) fn of_new_key(attributes: Attributes<'_>, origin: Origin) -> Outcome<Attributes<'_>> {
     let attributes = owned_by_caller(attributes)?;
     if attributes.origin != origin {

@@ -84,8 +84,9 @@ fn around(step: i64, tolerance: i64) -> RangeInclusive<i64> {
     step.saturating_sub(tolerance)..=step.saturating_add(tolerance)
 }
 
-/// Returns the latest of `steps` after `last` whose code matches. It checks every step, so that
-/// timing does not reveal which one matched.
+/// Returns the latest time step in `steps` whose code matches, according to `is_shown`. The step
+/// must be later than `last`, the last accepted step. Every step is checked, so that timing does
+/// not reveal which one matched.
 fn latest(steps: RangeInclusive<i64>, last: u64, is_shown: impl Fn(u64) -> bool) -> Outcome<u64> {
     let mut found = None;
     for step in steps.filter_map(|step| u64::try_from(step).ok()) {

@@ -80,7 +80,9 @@ impl KeyEngine {
         Ok(progress)
     }
 
-    /// This change needs no proof: only enough shares give this process the key of their slot.
+    /// Proposes a seal in which a slot of Shamir shares is marked as tested. No proof is checked:
+    /// the change needs the slot's key, which this process has only after it was given enough
+    /// shares.
     pub(in crate::engine) fn mark_shares_tested(
         &self,
         command: api::MarkSharesTested,

@@ -233,7 +233,8 @@ fn sequence_numbers_are_never_reused_or_rolled_back() {
     assert_eq!(next(2), Err(Code::AnchorRefused));
     assert_eq!(next(4), Err(Code::AnchorRefused));
     assert_eq!(next(3), Ok(4));
-    // The commit that got the last statement was abandoned, twice, so the base stays 3.
+    // The commits with the sequences 4 and 5 appear to be abandoned, so the base (the last
+    // committed sequence) stays 3.
     assert_eq!(next(3), Ok(5));
     assert_eq!(next(3), Ok(6));
     // The reply with sequence 5 arrived late, and the store committed it although 6 had been

@@ -64,8 +64,8 @@ pub(super) enum Method {
         costs: Argon2Costs,
         salt: [u8; 16],
     },
-    /// The digests identify valid shares. The digests are safe to store, because a share has 256
-    /// random bits.
+    /// Shamir shares. `digests` has the SHA-256 digest of each share, by which a valid share is
+    /// recognized. They are safe to store, because a share has 256 random bits.
     Shares {
         threshold: u8,
         digests: List<[u8; 32]>,
@@ -80,7 +80,8 @@ pub(super) enum Method {
 pub(super) type KeyEncryptionKey = Secret<[u8; 32]>;
 
 impl Method {
-    /// Returns the method of a new slot of `domain`, its key, and any shares.
+    /// Prepares a new slot of `domain` from `plan`. Returns its method, its key-encryption key, and
+    /// any shares for operators.
     pub(super) fn prepare(
         domain: &[u8; 16],
         plan: Plan,
@@ -128,7 +129,8 @@ impl Method {
         Ok((method, key, shares))
     }
 
-    /// Derives the key from `secret`, which for shares is their combination.
+    /// Derives the slot's key-encryption key from `secret`. For a slot with shares, `secret` is the
+    /// result of combining them.
     pub(super) fn derive_key(
         &self,
         domain: &[u8; 16],
@@ -247,8 +249,9 @@ pub(super) fn combine<'s>(
     shamir::combine(threshold, &points.collect::<Option<Vec<_>>>()?).ok()
 }
 
-/// Returns the method and the secret of a slot with `shares`, unless some `threshold` of them would
-/// not open it.
+/// Returns the method and the secret of a slot for the given `shares`. Returns `None` unless they
+/// are valid shares of `domain`, in order, and every set of `threshold` shares yields the same
+/// secret.
 fn adopt_shares(
     domain: &[u8; 16],
     threshold: u8,
@@ -260,8 +263,8 @@ fn adopt_shares(
     };
     let parsed: Vec<_> = shares.iter().zip(1..).map(parse).collect::<Option<_>>()?;
     let secret = combine(threshold, parsed.iter())?;
-    // Neighbouring windows have all but one share in common, so with the same secret they lie on
-    // the same polynomial.
+    // Checking consecutive shares covers every subset. Neighbouring windows have all but one share
+    // in common, so if they yield the same secret, they lie on the same polynomial.
     for window in parsed.windows(usize::from(threshold)) {
         if !combine(threshold, window.iter())?.matches(secret.expose()) {
             return None;

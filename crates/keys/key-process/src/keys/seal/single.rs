@@ -13,9 +13,9 @@ use super::{Format, NONCE_LENGTH, Plan, Seal, Shares, Slot, SlotKey, WorkingMemo
 use crate::keys::domain::Domain;
 
 pub(super) const RING_SALT_LENGTH: usize = 24;
-/// The format number in the root key's associated data. It cannot follow the seal's format: stored
-/// root keys are bound to this number, and the process does not keep the slot's key-encryption key,
-/// which it would need to encrypt them again.
+/// The format number in the root key's associated data. It must stay 1, although the seal has
+/// format 2, because stored root keys are bound to it. Encrypting them again would need the slot's
+/// key-encryption key, which the process does not keep.
 const ROOT_FORMAT: u16 = 1;
 
 impl Seal {

@@ -107,7 +107,8 @@ impl Seal {
         self.offer(&[slot], share.expose(), shares, &mut NoMemory)
     }
 
-    /// Opens the slot `name`, if its shares have yielded one of `keys`.
+    /// Opens the slot `name`, which uses shares, with one of the slot keys in `keys`. The slot's
+    /// key is among them only if enough of its shares were given earlier.
     ///
     /// # Errors
     /// [`Code::NoSuchSlot`], [`Code::TooFewShares`].
