@@ -23,7 +23,7 @@ pub fn wide_path(path: &Path) -> io::Result<Vec<u16>> {
     Ok(prefix.encode_utf16().chain(rest).chain([0]).collect())
 }
 
-/// Returns the size of a structure.
+/// Returns the size of `T` in bytes, as the `u32` that Windows functions take.
 pub fn length_of<T>() -> io::Result<u32> {
     u32::try_from(size_of::<T>()).map_err(io::Error::other)
 }

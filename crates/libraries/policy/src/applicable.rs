@@ -10,7 +10,7 @@ use crate::document::Effect;
 /// A statement that matches the caller, the action and the resource of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applicable {
-    /// Its position.
+    /// Its location among the policies of the request.
     pub at: At,
     /// Its effect.
     pub effect: Effect,

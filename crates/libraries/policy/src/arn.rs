@@ -87,15 +87,15 @@ impl FromStr for Arn {
 /// The fields of an [`Arn`], borrowed from its text.
 #[derive(Clone, Copy, Debug)]
 pub struct ArnParts<'a> {
-    /// See [`Arn::partition`].
+    /// The partition, such as `aws` or `aws-cn`.
     pub partition: &'a str,
-    /// See [`Arn::service`].
+    /// The service, such as `kms`.
     pub service: &'a str,
-    /// See [`Arn::region`].
+    /// The Region, empty for global services.
     pub region: &'a str,
-    /// See [`Arn::account`].
+    /// The account, empty for resources that belong to none.
     pub account: &'a str,
-    /// See [`Arn::resource`].
+    /// Everything after the fifth colon.
     pub resource: &'a str,
 }
 
@@ -144,7 +144,7 @@ impl fmt::Display for Arn {
 }
 
 fn has_control(text: &str) -> bool {
-    // Without an early exit, the compiler checks many bytes at once.
+    // The check deliberately has no early exit, so that the compiler can vectorize it.
     let is_printable = |all, byte| all & matches!(byte, b' '..=b'~');
     !text.bytes().fold(true, is_printable) && text.chars().any(char::is_control)
 }

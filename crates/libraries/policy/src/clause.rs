@@ -169,7 +169,7 @@ impl Clause {
         values: &Values<'_>,
         context: &dyn Context,
     ) -> Result<bool, Undetermined> {
-        // An empty text is a value, as AWS's policy simulator shows.
+        // A key whose value is the empty string is present, as AWS's policy simulator shows.
         let is_absent = match values {
             Values::Absent => true,
             Values::One(_) => false,

@@ -14,8 +14,9 @@ struct Term<'c> {
     clauses: &'c [Clause],
 }
 
-/// Returns whether `after` may allow the request for values of the undetermined condition keys for
-/// which `before` denies it. In doubt it returns true.
+/// Returns whether the policies of `after` may allow more than those of `before`. They do if, for
+/// some values of the undetermined condition keys, `after` is allowed and `before` is denied. In
+/// doubt it returns true.
 pub fn allows_more(before: &Case<'_>, after: &Case<'_>) -> bool {
     if !is_possibly_allowed(after) || is_always_allowed(before) {
         return false;
@@ -38,7 +39,8 @@ pub fn allows_more(before: &Case<'_>, after: &Case<'_>) -> bool {
 }
 
 impl Term<'_> {
-    /// Returns whether it matches whenever `other` does.
+    /// Returns whether all conditions of this statement are also conditions of `other`, so that it
+    /// matches whenever `other` does.
     fn includes(&self, other: &Term<'_>) -> bool {
         let mut clauses = self.clauses.iter();
         clauses.all(|clause| other.clauses.contains(clause))

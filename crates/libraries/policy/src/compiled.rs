@@ -228,8 +228,8 @@ impl CompiledPolicy {
         Ok(best)
     }
 
-    /// Returns the index, effect and principal match of each statement that matches if its
-    /// conditions are ignored.
+    /// Finds the statements that match if their conditions are ignored. Returns the index and the
+    /// effect of each, and how directly it names the caller.
     pub(crate) fn applicable(&self, question: &PolicyRequest<'_>) -> Vec<(usize, Effect, Word)> {
         let statements = self.statements.iter().enumerate();
         let applicable = statements.filter_map(|(index, statement)| {
@@ -253,7 +253,8 @@ impl CompiledPolicy {
         }
     }
 
-    /// Returns the principal match and the conditions of each matching statement with `effect`.
+    /// For each matching statement with `effect`, returns how directly it names the caller, and its
+    /// conditions.
     pub(crate) fn matching_clauses<'q>(
         &'q self,
         effect: Effect,

@@ -89,7 +89,8 @@ impl<'c> Evaluation<'c> {
         Ok(None)
     }
 
-    /// Services and web identities have no policies of their own.
+    /// Returns `policies`, or none if the caller is a service or a web identity. Such callers have
+    /// no policies of their own.
     fn own_policies<'p>(&self, policies: &'p [&'p CompiledPolicy]) -> &'p [&'p CompiledPolicy] {
         if self.case.caller.kind.is_outside_accounts() {
             return &[];
@@ -293,7 +294,8 @@ enum Path {
 }
 
 impl Path {
-    /// Returns the path for access within one account.
+    /// Returns the path for access that needs no permission from a second account. `word` is how
+    /// directly the resource policy or the grant names the caller.
     fn at_home(word: Word) -> Self {
         match word {
             Word::Direct => Self::Unconditional,

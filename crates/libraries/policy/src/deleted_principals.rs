@@ -1,11 +1,12 @@
-//! Makes a policy that a service has shown acceptable to that service again.
+//! Removes deleted principals from a policy that an API has returned, so that the policy can be
+//! stored again.
 
 use serde_json::Value;
 
 use crate::Principal;
 
-/// Removes the deleted principals, which a shown policy names by their unique IDs. They match no
-/// caller, and a policy that names one cannot be stored again.
+/// Removes the deleted users and roles, which an API shows by their unique IDs instead of ARNs.
+/// They match no caller, and a policy that names one cannot be stored again.
 pub fn without_deleted_principals(mut policy: Value) -> Value {
     match policy.get_mut("Statement") {
         Some(Value::Array(statements)) => statements.retain_mut(keeps_a_principal),

@@ -1,4 +1,4 @@
-//! Errors in policy documents, with messages that tell the author what to fix.
+//! Errors in policy documents, with messages that tell the author what to correct.
 
 use std::fmt;
 

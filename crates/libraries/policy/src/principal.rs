@@ -98,7 +98,8 @@ impl Principal {
     }
 }
 
-/// IAM User Guide, "AWS JSON policy elements: Principal".
+/// Returns the type of identity that `arn` names, or `None` if it names none that can be a
+/// principal (IAM User Guide, "AWS JSON policy elements: Principal").
 fn identity_kind(arn: &Arn) -> Option<IdentityKind> {
     let (kind, name) = arn.resource().split_once('/')?;
     let well_formed = !name.is_empty() && !name.starts_with('/') && !name.ends_with('/');

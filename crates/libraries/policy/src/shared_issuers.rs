@@ -245,7 +245,8 @@ fn names_tenant(condition: &Condition, key: &str, prefixes: &[&str]) -> bool {
         _ => return false,
     };
     // The tenant's name must come before the first wildcard. After a wildcard it proves nothing,
-    // because another customer can put that name into the name of a branch.
+    // because another customer can put that name into the name of a Git branch, which is a later
+    // part of the claim.
     !condition
         .values
         .iter()

@@ -148,7 +148,8 @@ impl Piece {
 }
 
 impl Variable {
-    /// A multivalued key does not resolve, even if the variable has a default.
+    /// Returns the value of the variable's condition key, or the variable's default if the key is
+    /// absent. Returns `None` for a multivalued key, even if the variable has a default.
     fn value<'v>(&'v self, context: &'v dyn Context) -> Result<Option<Cow<'v, str>>, Undetermined> {
         Ok(match context.values(&self.key)? {
             Values::One(value) => Some(value),

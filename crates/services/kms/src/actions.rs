@@ -105,8 +105,9 @@ impl Actions {
             .fold(Self::default(), |kept, (action, _)| kept | action)
     }
 
-    /// Returns a text such as "Encrypt, and conditionally Decrypt". A list of several actions that
-    /// equals `all` is written as "all".
+    /// Returns a text such as "Encrypt, and conditionally Decrypt", in which the actions that are
+    /// also in `conditional` come second. If either list equals `all` and has several actions, it
+    /// is written as "all".
     pub fn describe(self, conditional: Self, all: Self) -> String {
         let list = |actions: Self| match actions == all && all.0.count_ones() > 1 {
             true => "all".to_owned(),

@@ -39,7 +39,7 @@ const RETIRABLE_GRANTS_LIST: u8 = 7;
 const GRANTS_DEFAULT: usize = 50;
 const GRANTS_MAX: usize = 100;
 
-/// KMS API, GrantConstraints.
+/// The most pairs in a grant's encryption context constraint (KMS API, `GrantConstraints`).
 pub(super) const CONTEXT_PAIRS_MAX: usize = 8;
 pub(super) const CONTEXT_VALUE_LENGTH_MAX: usize = 384;
 
@@ -614,8 +614,9 @@ impl Operation for ListRetirableGrants {
 fn own_principal(request: &Authorized<'_, ListRetirableGrants>) -> Result<GrantParty, Failure> {
     let (input, caller) = (request.input(), request.caller());
     let Some(principal) = &input.retiring_principal else {
-        // KMS API, ListRetirableGrants: only a service may list the grants that it can retire, and
-        // services have no identity policy that would allow the call.
+        // The request names a retiring service, which is always refused. Only that service may list
+        // the grants that it can retire (KMS API, ListRetirableGrants), and services have no
+        // identity policy that would allow the call.
         let service = input.retiring_service_principal.as_ref();
         let service = service.map_or("*", ServicePrincipalType::as_str);
         return Err(refuse_with(

@@ -102,7 +102,8 @@ fn harms(old: &KeyRecord, new: &KeyRecord) -> Vec<String> {
     let losses = present(old)
         .filter(|material| find(new, material).is_none())
         .map(|material| format!("Delete the key material {}.", hex::encode(&material.id)));
-    // The expiry of new material counts too: once it is rotated in, its expiry stops the whole key.
+    // An expiry needs approval even on material that is not in use yet. Once that material is
+    // rotated in, its expiry stops the whole key.
     let expiries = present(new).filter_map(|material| {
         let expires = material.expires?;
         let former = find(old, material).and_then(|former| former.expires);
@@ -151,7 +152,9 @@ fn grant(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     Ok(Some(impact(&name, words)))
 }
 
-/// Covers the changes of a store in a protected HSM cluster that can cut its keys off for good.
+/// Describes a change of a custom key store that can cut it off from its keys for good: a move to
+/// another HSM cluster, or the loss of the only copy of its password. Such a change needs approval
+/// if the store's present cluster is protected.
 fn key_store(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
     let (Some(old), Some(new)) = (
         write.stored::<KeyStoreRecord>()?,
@@ -195,7 +198,8 @@ fn key_store(write: &Write<'_>) -> Result<Option<Impact>, Failure> {
 fn has_only_copy_of_password(settings: &ClusterSettings) -> bool {
     match settings.password_state {
         PasswordState::Generated => true,
-        // An interrupted connection may already have given the cluster the next password.
+        // An interrupted connection attempt may already have changed the cluster's password to
+        // `next_password`, which only this record holds.
         PasswordState::Supplied => settings.next_password.is_some(),
         PasswordState::Rejected => false,
     }

@@ -25,9 +25,9 @@ pub(crate) const STORE_CHANGED: Declaration =
 pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
 pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
-    // A policy can both lock out its administrators and open the key to others. A notification rule
-    // may match the lockout first, so this uses the description of `OPENED` if that applies, which
-    // mentions both.
+    // A policy can both lock out the key's administrators and open the key to others. A
+    // notification rule may match the lockout first. So if `OPENED` applies too, use its
+    // description, which mentions both harms.
     let locking = locking_policy(subject)?;
     OPENED.describe(subject).or(Some(locking))
 });
@@ -242,7 +242,8 @@ fn is_manageable(subject: &Subject<'_>, policy: &Policy) -> bool {
 
 fn former_document(subject: &Subject<'_>) -> Option<String> {
     // If the caller is in another account, that account also receives the event. It must not see
-    // the owner's policy, so only the owner's record gets it.
+    // the owner's policy, so the policy is returned only for the audit record of the owner's
+    // account.
     let key = subject
         .former_key()
         .filter(|key| key.name.account == subject.record.account)?;

@@ -12,8 +12,8 @@ use strongroom_store::Table;
 
 use crate::queries::KeyStoreQueries;
 
-/// Adds the key work that is waiting to `work`. It reads the stored timers, because their index in
-/// memory may be incomplete.
+/// Adds the waiting deletions, rotations and expiries to `work`. It reads the stored timers,
+/// because their index in memory may be incomplete.
 pub(crate) async fn review(core: &Core, work: &mut HeldWork) -> Result<(), Failure> {
     let mut after = None;
     while let Some(timer) = core

@@ -36,7 +36,8 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// How long a wrapping key stays valid (KMS API, GetParametersForImport).
 const PARAMETERS_VALID: Duration = DAY;
 
-/// KMS API, ImportKeyMaterial: ValidTo.
+/// How many days ahead the expiry of imported material may be (KMS API, `ImportKeyMaterial`,
+/// `ValidTo`).
 const VALID_DAYS_MAX: u32 = 365;
 
 /// KMS API, GetParametersForImport. It stores nothing: the import token is the encrypted wrapping

@@ -1,5 +1,6 @@
-//! Custom key stores: KMS keys whose material is in a CloudHSM cluster of this server or in a
-//! PKCS#11 token, or that also need an external key behind an XKS proxy.
+//! Custom key stores. The material of their KMS keys is in a CloudHSM cluster of this server or in
+//! a PKCS#11 token. In an external key store, a key instead needs both its own material and an
+//! external key behind an XKS proxy.
 //!
 //! Nothing that a store has decrypted is cached, so its owner can revoke access at any time.
 

@@ -1,8 +1,9 @@
 //! ProtectKey and UnprotectKey of Strongroom's own API. `guards` decides what a protection covers.
 //!
 //! INVARIANT: the HSM cluster of a protected key is protected. A commit that makes a protected key
-//! depend on a cluster renews the cluster's protection. A commit that relies on there being no such
-//! key reads that protection before it looks, so that two concurrent ones conflict.
+//! depend on a cluster *renews* the cluster's protection: it rewrites that record unchanged. A call
+//! that relies on a cluster having no protected keys reads that record before it searches for such
+//! keys. If the two run concurrently, their commits therefore conflict.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{KeyProtectionRequest, ProtectionResponse};
@@ -41,7 +42,8 @@ impl Operation for ProtectKey {
         let (arn, now) = (protected_arn(key), request.env().clock.now());
         let protection = Protection::of_key(records, &key.name)?;
         let begun = protection.begin(records, arn.clone(), now)?;
-        // A restore can leave a protected key in a cluster that is not, which is no success.
+        // Check the cluster even if the key is protected already. A restore can leave a protected
+        // key in an unprotected cluster, and the call must not report success then.
         let mut changes = require_protected_store(records, key, begun.unwrap_or_default())?;
         if !protection.is_intact() {
             for key in related(records, key)? {
@@ -109,7 +111,8 @@ fn require_lasting(key: &Key) -> Result<(), Failure> {
     Err(refuse_with(KmsException::KmsInvalidState, text))
 }
 
-/// Refuses a key whose material one person could destroy in its custom key store.
+/// Refuses to protect a key whose material one person could destroy in its custom key store. For a
+/// key in a protected HSM cluster, adds the renewal of that protection to `changes`.
 fn require_protected_store(
     records: &Repository,
     key: &Key,
@@ -163,7 +166,9 @@ pub(crate) fn require_protected_destination(
         to.cluster
     );
     require_no_protected_keys(records, &old.full_name(), &problem)?;
-    // The gate itself relies on a protection that is absent.
+    // The commit must conflict if the source cluster's protection changes meanwhile. If that
+    // cluster is unprotected, the core's approval gate, which every commit of a call passes, adds
+    // this expectation itself.
     Ok(match source.is_on() {
         true => source.relied_on_by(changes),
         false => changes,

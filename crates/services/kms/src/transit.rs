@@ -132,10 +132,12 @@ pub(crate) fn require_settings_kept(key: &Key, tags: &[TagRecord]) -> Result<(),
     }
 }
 
+/// Refuses to give `key` an `alias` that links it with other keys as versions of one transit key,
+/// unless the caller may import material into each linked key.
+///
 /// Each imported version of a key that signs or computes MACs is a separate KMS key, which the
-/// alias `NAME/-vN` links to the transit key `NAME`. This function refuses to give `key` an `alias`
-/// that makes such a link, unless the caller may import material into each linked key. Otherwise
-/// the caller could use someone else's version, or plant its own. Errors: AccessDeniedException.
+/// alias `NAME/-vN` links to the transit key `NAME`. Without this check, the caller could use
+/// someone else's version, or plant its own. Errors: `AccessDeniedException`.
 pub(crate) fn require_importer(
     call: &Call<'_>,
     alias: &str,

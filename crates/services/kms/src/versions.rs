@@ -95,8 +95,8 @@ pub(crate) fn wire(number: u32) -> Version {
 }
 
 /// If `alias` has the form `NAME/-vN` and makes `key` an earlier, imported version of the transit
-/// key `NAME`, returns `NAME` and the key that has that alias. That key *governs* its earlier
-/// versions; see [`key_versions`].
+/// key `NAME`, returns `NAME` and the key whose alias is `NAME`. That key *governs* its earlier
+/// versions: they obey its `min_decryption_version`. See [`key_versions`].
 pub(crate) fn governing_key<'a>(
     records: &Repository,
     key: &Key,

@@ -117,7 +117,8 @@ pub fn is_private(file: &File) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Returns the SIDs to which an ACL allows anything, unless it has a conditional or unknown entry.
+/// Returns the SIDs to which `acl` allows any access. Returns `None` if the ACL has an entry that
+/// is neither a plain allow nor a plain deny, such as a conditional one.
 ///
 /// # Safety
 /// `acl` must point to a valid ACL.

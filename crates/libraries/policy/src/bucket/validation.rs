@@ -161,9 +161,9 @@ fn check_key<'p>(key: &'p str, actions: &[&str]) -> Result<(), InvalidStatement<
     is_known.then_some(()).ok_or(unknown)
 }
 
-/// Requires each listed action of a Deny that tests `s3:ExistingObjectTag` to have that key.
-/// DeleteObject and PutObject do not have it, so listing them beside GetObject would only appear to
-/// protect the object.
+/// If a Deny tests `s3:ExistingObjectTag`, requires each action that it lists to support that
+/// condition key. `DeleteObject` and `PutObject` do not, so listing them beside `GetObject` would
+/// only appear to protect the object.
 fn check_deny_by_tag<'p>(
     statement: &Statement,
     key: &'p str,

@@ -31,9 +31,9 @@ impl CompiledPolicy {
             .any(|(_, statement)| statement.has_action(action))
     }
 
-    /// Returns the widest coverage of any statement with `effect` for the action of `case`, whose
-    /// resource is the collection's prefix. A statement whose conditions are undetermined covers at
-    /// most `undetermined`.
+    /// Returns the widest coverage of any statement that has `effect` and the action of `case`. The
+    /// resource of `case` must be the collection's prefix. If the conditions of a statement are
+    /// undetermined, its coverage is capped at the argument `undetermined`.
     pub fn coverage(&self, effect: Effect, case: &Case<'_>, undetermined: Coverage) -> Coverage {
         let prefix = case.resource.arn.unwrap_or_default();
         self.of(effect)
@@ -43,9 +43,10 @@ impl CompiledPolicy {
             .unwrap_or(Coverage::Nothing)
     }
 
-    /// Returns whether a Deny matches the request `member` and does not exempt `listing`. `listing`
-    /// must have the same resource, but the action that lists collections. The condition keys that
-    /// describe a single member, such as its tags, must be undetermined in it.
+    /// Returns whether a Deny hides a member from a listing: it matches the request `member`, and
+    /// does not exempt the request `listing`. Both requests must have the same resource, but
+    /// `listing` has the action that lists collections. In `listing`, the condition keys that
+    /// describe a single member, such as its tags, must be undetermined.
     pub fn denies_member(
         &self,
         member: &Case<'_>,

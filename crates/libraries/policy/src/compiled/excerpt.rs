@@ -57,8 +57,8 @@ struct Rule {
 }
 
 impl StatementPool {
-    /// Returns the excerpt of `policy`, and the estimated bytes that it shares with no other
-    /// excerpt.
+    /// Returns the excerpt of `policy`, and an estimate of its memory in bytes. Statements that
+    /// another excerpt already holds are not counted.
     pub fn excerpt(&mut self, policy: &Policy, actions: &[&str]) -> (Excerpt, usize) {
         if self.rules.len() > self.sweep_above {
             self.rules.retain(|rule| Arc::strong_count(rule) > 1);

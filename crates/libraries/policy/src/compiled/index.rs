@@ -28,7 +28,8 @@ pub(super) struct Index {
 /// Maps literal prefixes of one request value to the statements that require them.
 #[derive(Debug, Default)]
 struct Prefixes {
-    /// The actions of all these statements. The value is looked up only if one of them matches.
+    /// The actions of all these statements. The request's value is looked up only if its action
+    /// matches one of them.
     actions: Vec<ActionPattern>,
     lengths: BTreeSet<usize>,
     statements: BTreeMap<Box<str>, Vec<usize>>,

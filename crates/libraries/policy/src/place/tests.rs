@@ -3,8 +3,8 @@ use super::{Position, position, statement_places};
 /// A statement, and the line and column of its beginning and its end.
 type Placed<'t> = (&'t str, (usize, usize), (usize, usize));
 
-/// Checks the text of each statement of `document`, and its position. A statement begins directly
-/// after the preceding token, including any white space.
+/// Checks the text of each statement of `document`, and its position. The position at which a
+/// statement begins is the end of the preceding token, before any white space.
 fn check(document: &str, expected: &[Placed<'_>]) {
     let places = statement_places(document).unwrap();
     let at = |offset| {

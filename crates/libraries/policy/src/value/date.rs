@@ -138,5 +138,5 @@ fn seconds(whole: i64, fraction: &str) -> Option<Decimal> {
     Decimal::from_digits(negative, whole.chain(parts), SECONDS_DIGITS.cast_signed())
 }
 
-/// Enough for the years 0000 to 9999.
+/// The number of digits for the whole seconds of a date. It suffices for the years 0000 to 9999.
 const SECONDS_DIGITS: u32 = 12;

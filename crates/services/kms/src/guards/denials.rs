@@ -13,7 +13,8 @@ use strongroom_policy::{
 
 use crate::OPERATIONS;
 
-/// Returns whether the stored form `document` is the policy of `key`, plus only such statements.
+/// Returns whether `document`, a new policy in its stored form, differs from the policy of `key`
+/// only by denying more of the key's use.
 pub(super) fn are_all_that_is_added(
     core: &Core,
     key: &Key,
@@ -21,11 +22,12 @@ pub(super) fn are_all_that_is_added(
 ) -> Result<bool, Failure> {
     let new = Policy::parse_stored(document, Grammar::Key).map_err(|_| Unreadable)?;
     let new = show(&core.records, &new, key.name.region.partition())?;
-    // No policy that names a deleted principal can be stored again, so the caller must drop those.
+    // A policy that names a deleted principal cannot be stored again, so the new policy has to omit
+    // such principals. Remove them from the old policy too before comparing.
     let old = key_policy_document(core, key)?;
     let old = without_deleted_principals(old.parse().map_err(|_| Unreadable)?);
     let Ok(old) = Policy::parse_stored(&old.to_string(), Grammar::Key) else {
-        // It had no statement for anybody who still exists.
+        // The old policy had no statement for a principal that still exists.
         return Ok(false);
     };
     let (before, after) = (old.statements(), new.statements());
@@ -36,7 +38,8 @@ pub(super) fn are_all_that_is_added(
         && after.iter().all(is_harmless))
 }
 
-/// A Deny may lose its conditions, as in a replacement of a compromised key: it then denies more.
+/// Returns whether `new` equals `old`, or is the Deny `old` without its conditions, which only
+/// denies more. The replacement of a compromised key makes that change.
 fn replaces(new: &Statement, old: &Statement) -> bool {
     let unconditional = || Statement {
         conditions: Vec::new(),

@@ -1,5 +1,6 @@
-//! Adopts a key that already exists in a token. The operator offers it to one account and Region in
-//! `strongroom-token`, and CreateKey names the offer as its XksKeyId.
+//! Makes a KMS key from a key that already exists in a PKCS#11 token. The operator offers the
+//! token's key to one account and Region in `strongroom-token`, and `CreateKey` names the offer as
+//! its `XksKeyId`.
 
 use strongroom_aws::error::KmsException;
 use strongroom_core::failure::{Cause, Failure, refuse_with};

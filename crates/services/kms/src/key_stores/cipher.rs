@@ -286,8 +286,9 @@ impl<'k> StoreKey<'k> {
         ))
     }
 
-    // INVARIANT: the proxy sees the inner ciphertexts, so an inner ciphertext is never accepted in
-    // place of `blob`. Otherwise a copy of it could be decrypted without the external key.
+    // INVARIANT: `blob` must have the proxy's outer encryption. A bare inner ciphertext, as the key
+    // process makes it, is never accepted. The proxy sees those, so a copy of one could otherwise
+    // be decrypted without the external key.
     async fn unwrap(
         &self,
         external: &ExternalKey<'_>,

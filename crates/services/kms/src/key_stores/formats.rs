@@ -63,7 +63,7 @@ impl<'c> ProxyCiphertext<'c> {
         header(maker, material, PROXY_FORMAT, &sha256(&[inner]))
     }
 
-    /// Appends `outer` to a header.
+    /// Appends the proxy's output, `outer`, to the header in `blob`.
     pub(super) fn write(mut blob: Vec<u8>, outer: &Ciphertext) -> Vec<u8> {
         for field in [&outer.iv, &outer.metadata] {
             blob.push(u8::try_from(field.len()).unwrap_or(u8::MAX));

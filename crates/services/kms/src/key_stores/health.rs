@@ -62,7 +62,8 @@ pub(super) fn record_check(store: &KeyStore, error: Option<Code>) {
     *checks = error.map(|code| (failures.saturating_add(1), code));
 }
 
-/// Records one round of destroying material. `refused` is a deleted key whose material remains.
+/// Records the outcome of one round of destroying the material of deleted keys. `refused` names a
+/// deleted key whose material could not be destroyed.
 pub(super) fn record_destruction(store: &KeyStore, refused: Option<String>) {
     let finding = refused.map(|key| {
         let id = &store.name.id;
@@ -96,8 +97,8 @@ fn inspect(core: &Core, record: &KeyStoreRecord) -> Result<Option<Finding>, Fail
                 "run `aws kms connect-custom-key-store`",
             ))
         }
-        // Only the leader checks HSM clusters, so another node's last check, made when it led, is
-        // out of date.
+        // Only the leader checks HSM clusters. On any other node, the last check dates from when
+        // that node was the leader, and is out of date.
         ConnectionState::Connected
             if matches!(record.backend, Backend::Cluster(_)) && core.lead().is_none() =>
         {

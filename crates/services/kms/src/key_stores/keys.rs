@@ -130,7 +130,8 @@ impl NewKey {
         Ok(Some(Self(store)))
     }
 
-    /// Adds the key to its store.
+    /// Adds to `changes` the record that lists the key in its store. The commit conflicts if the
+    /// store's record has changed since it was read.
     pub(crate) fn join(&self, changes: Changes, record: &KeyRecord) -> Changes {
         changes.join_key_store(&self.0.name, self.0.version, record)
     }

@@ -29,7 +29,7 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(5);
 /// only in memory, and a missing key must be reported again soon after a restart.
 const FIRST_PASS_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The progress in one store.
+/// The progress and the findings of the search for missing keys in one store.
 #[derive(Default)]
 struct Inventory {
     after: Option<Cursor>,

@@ -190,8 +190,9 @@ async fn create_for_cluster(
 /// Applies an update to a cluster's settings. A new cluster must be *related* to the current one:
 /// both descend from the same cluster through backups, and so have the same public key.
 ///
-/// There is no need to check that another store uses the new cluster. That store's cluster would be
-/// related to this store's, and `create_for_cluster` refuses a second store for a related cluster.
+/// This deliberately does not check whether another store uses the new cluster. That store's
+/// cluster would be related to this store's, and `create_for_cluster` refuses a second store for a
+/// related cluster.
 async fn update_for_cluster(
     call: &Call<'_>,
     input: &UpdateCustomKeyStoreRequest,

@@ -110,7 +110,8 @@ impl Token {
         self.call(|queues| &queues.symmetric, &api::Check {})
     }
 
-    /// Returns the SubjectPublicKeyInfo of the new key, or nothing if it is symmetric.
+    /// Generates a key in the token. Returns its `SubjectPublicKeyInfo`, or nothing if it is
+    /// symmetric.
     ///
     /// The request has a connection of its own. If that connection closes before the reply, as when
     /// this future is dropped, `strongroom-token` destroys the key.
@@ -146,7 +147,7 @@ impl Token {
         self.call(|queues| &queues.rsa, &api::HasKey { key })
     }
 
-    /// Returns whether the key existed.
+    /// Destroys a key in the token, and returns whether it existed.
     pub(super) fn destroy_key(&self, key: KeyName) -> Reply<'_, bool> {
         self.call(|queues| &queues.rsa, &api::DestroyKey { key })
     }

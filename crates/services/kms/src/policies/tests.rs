@@ -136,8 +136,8 @@ async fn policy_names_other_than_default_are_refused() {
     }
 }
 
-/// AWS gives no reason in this error. `DIFFERENCES` in `lib.rs` lists that as a difference of these
-/// operations.
+/// Our error names the cause, whereas AWS's does not. `DIFFERENCES` in `lib.rs` lists that for
+/// these operations.
 #[tokio::test]
 async fn a_malformed_policy_is_refused_with_its_cause() {
     let bench = Bench::new().await;

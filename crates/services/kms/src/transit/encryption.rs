@@ -197,9 +197,10 @@ async fn decrypt_imported<O: Operation<Input = CipherRequest>>(
         associated_data: secret_bytes(input.associated_data.as_ref()),
         ciphertext,
     };
-    // The Vault API's listener puts a digest of each of these two inputs into the context, but
-    // sends the bytes themselves only if the key is imported. If the counts differ, it saw a key
-    // that is not imported, and the alias has moved since.
+    // The Vault API's listener puts a digest of the derivation context and of the associated data
+    // into the encryption context. It sends the bytes themselves only if the key is imported. So if
+    // there are digests without bytes, the listener saw a key that is not imported, and the alias
+    // has since moved to this key.
     let sent = [&input.derivation_context, &input.associated_data];
     let digests = input.context.as_ref().map_or(0, |context| context.0.len());
     if sent.into_iter().flatten().count() != digests {

@@ -115,7 +115,8 @@ pub(crate) fn require_retirements_kept(replica: &Key, primary: &Key) -> Result<(
     Err(refuse_with(KmsException::KmsInvalidState, message))
 }
 
-/// Returns the minimum that `key` sets itself.
+/// Returns the `min_decryption_version` in the tags of `key` itself, ignoring that of its primary
+/// or governing key.
 pub(crate) fn own_minimum(key: &Key) -> u32 {
     minimum_in(&key.record.tags)
 }

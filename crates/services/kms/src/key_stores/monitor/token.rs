@@ -1,4 +1,4 @@
-//! Connects a store to its token, and destroys the token's keys of deleted KMS keys.
+//! Connects a store to its PKCS#11 token, and destroys the material of deleted KMS keys there.
 
 use strongroom_core::failure::Failure;
 use strongroom_core::restriction::Activity;
@@ -23,8 +23,8 @@ pub(super) async fn connect_token(
     }
 }
 
-/// Destroys the token's keys of deleted KMS keys. The next round retries failures, whose causes the
-/// token's client has logged.
+/// Destroys the material of deleted KMS keys in the token. If that fails, `Token` logs the cause,
+/// and the monitor's next round tries again.
 pub(super) async fn destroy_token_keys(
     core: &Core,
     store: &KeyStore,

@@ -44,8 +44,9 @@ pub(super) async fn watch_cluster(
     destroy_discarded_keys(core, store, &cluster).await
 }
 
-/// Warns about failed logins of `kmsuser`, once for each count. A count must last two rounds,
-/// because the HSM also counts a login that is still in progress as failed.
+/// Warns when the number of failed logins of `kmsuser` has changed to a nonzero `count`. It waits
+/// until two rounds in a row have seen that number, because the HSM also counts a login that is
+/// still in progress as failed.
 fn report_failed_logins(store: &KeyStore, count: u8) {
     let history = store.clients.get::<FailedLogins>();
     let mut history = locked(&history.0);

@@ -16,7 +16,7 @@ pub(in crate::key_stores) enum ProxyError {
     /// The server's configuration does not list the endpoint.
     NotListed,
     VpcServiceNotFound,
-    /// The configuration has the VPC endpoint service for another endpoint.
+    /// The server's configuration lists the store's VPC endpoint service, but for another endpoint.
     VpcServiceMismatch,
     Connect(String),
     Tls(String),

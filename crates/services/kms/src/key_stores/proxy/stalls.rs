@@ -46,7 +46,7 @@ impl Stalls {
         }
     }
 
-    /// Returns whether this timeout begins a stall.
+    /// Records that a request for `key` has timed out, and returns whether that begins a stall.
     pub(super) fn note_timeout(&self, key: &str) -> bool {
         let mut stalls = locked(&self.0);
         let begins = !stalls.contains_key(key) && stalls.len() < STALLED_MAX;

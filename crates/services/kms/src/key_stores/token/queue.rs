@@ -114,8 +114,8 @@ impl State {
             .clamp(1, BATCH_REQUESTS_MAX)
     }
 
-    /// Lowers the estimate at once, and raises it slowly. Otherwise a busy machine would get smaller
-    /// batches, which make it busier.
+    /// Updates the estimate `request_time`, which falls at once but rises slowly. Otherwise a busy
+    /// machine would get smaller batches, which make it busier.
     fn note_request_time(&mut self, measured: Duration) {
         let raised = self.request_time + self.request_time / 1024;
         self.request_time = measured
