@@ -342,8 +342,10 @@ impl StoreAnchor {
     }
 
     /// Checks that the anchor file is writable and does not belong to another store, and creates an
-    /// empty anchor file if there is none. It does not ask the key process for a comparison, so a
-    /// key process that has passed [`Self::present_replayed`] keeps working.
+    /// empty anchor file if there is none.
+    ///
+    /// It does not ask the key process to compare the store with that file. A mismatch would make
+    /// the key process refuse to use keys, and so undo a standby's [`Self::present_replayed`].
     pub async fn prepare(&self, client: &Client) -> Result<(), AnchorError> {
         AnchorFile::open(&self.file).map_err(AnchorError::File)?;
         let StoreKeys { anchor, .. } = client.call(&GetStoreKeys {}).await?;

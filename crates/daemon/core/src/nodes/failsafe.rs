@@ -1,11 +1,13 @@
 //! Renews this node's lease while etcd does not answer, or has lost its data.
 //!
-//! The renewal rests on the other nodes' answers, in which each reports the last commit in its copy
-//! of the store. Suppose that at some instant no other node has a commit that this node lacks. A
-//! change that this node lacks can then reach another node's copy only after that instant. That
-//! node reports success to its client only once this node has the change too, or a full lease
-//! period after the change reached its copy. So for one lease period from that instant, this node
-//! lacks no change that a client has been told of, and can safely serve.
+//! A node that holds a lease must have every change that was acknowledged to a client. Without
+//! etcd, it relies on the other nodes, which each report the last commit in their copy of the
+//! store. If none was ahead of this node at time T, the lease can run for one period from T:
+//!
+//! 1. Any change that this node lacks reached the other nodes after T.
+//! 2. A node acknowledges a change only once this node has it too, or after waiting a whole lease
+//!    period.
+//! 3. So no change that this node lacks is acknowledged before the renewed lease ends.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -38,8 +40,8 @@ pub(super) async fn run(nodes: Arc<Nodes>) {
 }
 
 impl Nodes {
-    /// Returns whether etcd has lost its data, or has failed to answer for at least a lease or since
-    /// unsealing.
+    /// Returns whether this node has to do without etcd. That is so if etcd has lost its data, or
+    /// if it does not answer and has not confirmed this node's copy within the last lease period.
     pub fn is_without_store(&self) -> bool {
         self.is_store_silent.load(Ordering::SeqCst)
             && (self.has_store_lost_data.load(Ordering::SeqCst) || !self.was_confirmed_lately())

@@ -80,7 +80,8 @@ impl KeyDigest {
 /// The expected state of a key's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Known {
-    /// The row has this identity. Any other row under the key is damaged.
+    /// The row has this [`Identity`]: a hash of its key, its version and the start of its value.
+    /// Any other row under the key is damaged.
     Row(Identity),
     /// The key was in the index but not in the table, so any row under it is damaged.
     Lost,

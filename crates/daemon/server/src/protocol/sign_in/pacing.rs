@@ -1,5 +1,5 @@
-//! Limits the calls to the token endpoint, which anyone can cause with a made-up authorization
-//! code.
+//! Limits this server's calls to the identity provider's token endpoint. Anyone can make the server
+//! send such a call, by presenting a made-up authorization code.
 //!
 //! Calls get permits in the order of their arrival, and a failed call keeps its permit for a while.
 

@@ -20,8 +20,8 @@ const LOW_DIVISOR: u64 = 5;
 /// A disk with this much free space is never low, whatever its size. Only its growth can cause a
 /// warning.
 const PLENTY_BYTES: u64 = 10 << 30;
-/// Segments are evicted while the free space is below `SHORT_HALVES / 2` times the threshold for a
-/// low disk.
+/// A disk is short of space below `SHORT_HALVES / 2` times the threshold for a low disk. Archived
+/// segments of the audit log are then *evicted*: their content is kept only in the backup target.
 const SHORT_HALVES: u64 = 3;
 /// During a warning, the free space is reduced by `1 / HYSTERESIS_DIVISOR` of itself before it is
 /// compared, so that the warning does not flap at a threshold.

@@ -1,6 +1,6 @@
 //! Changes the slots of `hsm.seal`, and verifies the [proofs](crate::proof) with which operators
-//! show that they have a slot's secret. Hashing a passphrase is slow, so it never happens under the
-//! lock that commits and Status need.
+//! show that they have a slot's secret. Hashing a passphrase is slow, so it never happens while the
+//! `control` lock is held: `GetStatus` and every commit to the store would have to wait for it.
 
 use std::sync::Arc;
 
@@ -162,7 +162,8 @@ impl KeyEngine {
     ) -> Outcome<Authority> {
         let seal = self.seal_in_use()?;
         let secrets = (self.control().challenges).redeem(&self.recipient, proof, subject)?;
-        // The service can obtain the secret of a hardware slot, so that secret authorizes nothing.
+        // A hardware slot (TPM or PKCS#11) authorizes nothing. The service can get its secret from
+        // the device, so knowing it does not prove that an operator has agreed.
         let is_accepted = |name: &str, kind: SealKind| match subject {
             _ if kind.is_hardware() => false,
             Subject::Slots(SlotChange::MarkTested(tested)) => name == tested,

@@ -31,8 +31,9 @@ impl fmt::Display for FetchError {
 }
 
 impl Discovery {
-    /// Returns whether the server may call a URL from the metadata. Only a provider that is itself
-    /// reached over plain HTTP, and so on this machine, may name plain HTTP URLs.
+    /// Returns whether the server may call a URL from the metadata. An HTTPS URL is allowed. A
+    /// plain HTTP URL must be on this machine, and is allowed only if the provider's configured URL
+    /// is plain HTTP too.
     pub fn may_call(&self, url: &str) -> bool {
         secure_origin(url).is_ok_and(|origin| {
             origin.starts_with("https:") || self.options.url.starts_with("http:")

@@ -1,4 +1,4 @@
-//! Shares of a store of 100 MiB.
+//! Tests how much each account may write as a store with a quota of 100 MiB fills up.
 
 use strongroom_base::hex;
 
