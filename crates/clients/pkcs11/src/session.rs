@@ -7,12 +7,11 @@ use cryptoki_sys::{
     CKF_MESSAGE_DECRYPT, CKF_MESSAGE_ENCRYPT, CKF_MESSAGE_SIGN, CKF_MESSAGE_VERIFY, CKF_SIGN,
     CKF_SIGN_RECOVER, CKF_VERIFY, CKF_VERIFY_RECOVER, CKR_SESSION_READ_ONLY,
 };
-use strongroom_base::Secret;
+use strongroom_base::{Instant, Secret};
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
 use crate::error::{Result, Rv};
-use crate::functions::keys::UndeliveredWrap;
 use crate::handles;
 use crate::operation::MaybeOperation;
 use crate::operation::cipher::{CipherOperation, Direction};
@@ -32,6 +31,14 @@ pub(crate) struct Session {
     pub(crate) slot: Arc<Slot>,
     pub(crate) is_read_write: bool,
     state: Mutex<SessionState>,
+}
+
+/// A wrapped key of which the caller has learned only the length.
+pub(crate) struct UndeliveredWrap {
+    /// The encoded command.
+    pub(crate) request: Secret<Vec<u8>>,
+    pub(crate) wrapped: Secret<Vec<u8>>,
+    pub(crate) time: Instant,
 }
 
 /// The mutable state of a session, including at most one active operation of each kind.

@@ -12,7 +12,7 @@ use cryptoki_sys::{
     CKR_WRAPPED_KEY_LEN_RANGE,
 };
 use strongroom_base::env::SystemClock;
-use strongroom_base::{Clock, Instant, Secret};
+use strongroom_base::{Clock, Secret};
 use strongroom_crypto::cipher::BLOCK_BYTES;
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
@@ -23,7 +23,7 @@ use crate::error::{Result, Rv};
 use crate::functions::context_login;
 use crate::mechanism::{Iv, Mechanism};
 use crate::output::{Output, ulong, widen};
-use crate::session::Session;
+use crate::session::{Session, UndeliveredWrap};
 use crate::template::{self, Attribute};
 
 /// After this time, the HSM must authorize a wrapping again, although it has answered its length query.
@@ -83,14 +83,6 @@ pub(crate) fn generate_pair(
         session.register(&created.public),
         session.register(&created.private),
     ))
-}
-
-/// A wrapped key of which the caller has learned only the length.
-pub(crate) struct UndeliveredWrap {
-    /// The encoded command.
-    request: Secret<Vec<u8>>,
-    wrapped: Secret<Vec<u8>>,
-    time: Instant,
 }
 
 /// Implements C_WrapKey.
