@@ -22,6 +22,7 @@ EXPECTED = {
     "key dependents KEY": "cards/number",
     "key list --csv": "SYMMETRIC_DEFAULT",
     "key list --wide": "AWS_KMS",
+    "key list-protected": ":key/",
     "report": "user/admin",
     "report --rotation-days 365": "rotation-off",
     "slot list": "passphrase",
@@ -31,7 +32,8 @@ EXPECTED = {
 
 def test_each_command_gives_its_evidence(tmp_path: pathlib.Path) -> None:
     page = (ROOT / "docs/operations/standards.md").read_text()
-    assert set(re.findall(r"\| `([^`]+)` \|", page)) == set(EXPECTED)
+    third_column = " ".join(re.findall(r"^\|[^|]*\|[^|]*\|([^|]*)\|[^|]*\|$", page, re.MULTILINE))
+    assert set(re.findall(r"`([^`]+)`", third_column)) == set(EXPECTED)
     with NewServer() as server:
         server.setup("--secret-file", "passphrase", "--auto-unseal")
         server.start()
@@ -49,6 +51,12 @@ def test_each_command_gives_its_evidence(tmp_path: pathlib.Path) -> None:
             "head -c 32 /dev/urandom > material; strongroom key import material --alias imported",
             **settings,
         )
+        names = ("alice", "bob", "carol")
+        shell.run(*(f"strongroom approver new-key --key {name} --no-passphrase" for name in names))
+        approvers = [f"{name}={tmp_path / name}.pub" for name in names]
+        account = server.client("sts").get_caller_identity()["Account"]
+        server.operate("account", "set-approvers", account, *approvers, "--reason=test", "--secret-file=passphrase")
+        shell.run(f"strongroom key protect {key}", **settings)
         eventually(lambda: re.search("restorable up to", server.operate("status")))
         for command, expected in EXPECTED.items():
             options = f"--config {server.config}" if command.startswith(ON_THE_SERVER) else ""
