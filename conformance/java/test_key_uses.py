@@ -79,7 +79,7 @@ def test_a_kill_leaves_a_gap_around_the_lost_use(cluster: Cluster, victim: str) 
         restart(cluster)
 
     found = until(lambda: gaps(owner), lambda found: len(found) == len(ZONES))
-    assert {gap["cause"] for gap in found} == {f"{victim}-killed"}
+    assert {gap["cause"] for gap in found} == {"hsm-killed" if victim == "hsm" else "unclean-stop"}
     periods = [[datetime.datetime.fromisoformat(gap[end]) for end in ("from", "until")] for gap in found]
     is_covered = any(start <= after and before <= end for start, end in periods)
     assert is_covered or signatures(owner) == 2
