@@ -39,7 +39,7 @@ const NAMES_PER_PAGE: usize = 100;
 const LIST_ALARMS: &str = "cloudwatch:DescribeAlarms";
 const READ_STATUS: &str = "strongroom:DescribeClusterStatus";
 /// The actions on the whole account with which a client begins to explore it.
-const ACCOUNT_ACTIONS: [&str; 22] = [
+const ACCOUNT_ACTIONS: [&str; 23] = [
     "acm-pca:ListCertificateAuthorities",
     "acm:ListCertificates",
     "cloudhsm:DescribeClusters",
@@ -59,6 +59,7 @@ const ACCOUNT_ACTIONS: [&str; 22] = [
     READ_STATUS,
     "strongroom:DescribeHealth",
     "strongroom:ExplainAccess",
+    "strongroom:ListApprovalRequests",
     "strongroom:ListEffectiveAccess",
     "strongroom:ListPrincipals",
     "strongroom:RevokeAccess",
