@@ -179,11 +179,16 @@ pub(crate) enum CommitError {
     Conflict,
     /// The change could not be stored.
     NotStored,
+    /// The change would give a user of a key with a quorum a second key with its label or ID.
+    KeyNameInUse,
 }
 
 impl From<CommitError> for ErrorCode {
-    fn from(_: CommitError) -> Self {
-        Self::DeviceError
+    fn from(error: CommitError) -> Self {
+        match error {
+            CommitError::Conflict | CommitError::NotStored => Self::DeviceError,
+            CommitError::KeyNameInUse => Self::KeyNameInUse,
+        }
     }
 }
 
@@ -412,16 +417,17 @@ impl CommitQueue {
         let records = records.read().unwrap_or_else(PoisonError::into_inner);
         let mut draft = Draft::new(inner.head, &records, keys, random);
         draft.transaction.is_zeroization = self.is_zeroized();
-        let (rejected, reason) = if draft.transaction.is_zeroization {
+        let rejected: Vec<(Change, CommitError)> = if draft.transaction.is_zeroization {
             draft.fill(&mut inner.zeroizations);
-            (inner.waiting.drain(..).collect(), CommitError::NotStored)
+            let not_stored = |change: Change| (change, CommitError::NotStored);
+            inner.waiting.drain(..).map(not_stored).collect()
         } else {
-            (draft.fill(&mut inner.waiting), CommitError::Conflict)
+            draft.fill(&mut inner.waiting)
         };
         let has_changes = !draft.transaction.changes.is_empty();
         let changes = has_changes.then(|| draft.finish(clock, &mut inner));
         drop((records, inner));
-        for change in rejected {
+        for (change, reason) in rejected {
             (change.done)(Err(reason));
         }
         Ok(changes)

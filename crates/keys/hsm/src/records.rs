@@ -1,5 +1,6 @@
 //! The committed records of a cluster. Each is stored sealed, under an id that encodes its kind.
 
+mod names;
 mod quorums;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -173,6 +174,8 @@ impl Root {
 pub(crate) struct Records {
     objects: HashMap<u64, Arc<Object>>,
     index: Index,
+    /// Indexes only the keys that have a quorum.
+    quorum_index: Index,
     users: BTreeMap<u32, Arc<User>>,
     policies: Policies,
     anchors: Arc<TrustAnchors>,
@@ -340,6 +343,9 @@ impl Records {
                     false => Arc::new(Object::clone(&object)),
                 };
                 self.index.insert(&stored);
+                if stored.is_quorum_key() {
+                    self.quorum_index.insert(&stored);
+                }
                 self.objects.insert(id, stored);
             }),
             Record::User(user) => {
@@ -361,6 +367,7 @@ impl Records {
         self.identities.remove(&id);
         if let Some(object) = self.objects.remove(&id) {
             self.index.remove(&object);
+            self.quorum_index.remove(&object);
         }
         if id == POLICIES {
             self.policies = Policies::default();

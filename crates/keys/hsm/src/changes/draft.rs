@@ -9,7 +9,7 @@ use strongroom_key_protocol::wire::{LIST_MAX, List};
 use crate::cluster::ClusterKeys;
 use crate::records::{OBJECTS_MAX, Records, identity};
 
-use super::{Change, Edit, Head, Inner, Transaction};
+use super::{Change, CommitError, Edit, Head, Inner, Transaction};
 
 /// The maximum number of changes per transaction. Each has one event and at most two records, so
 /// with the head they make 256 writes, the limit of the service's store.
@@ -61,25 +61,30 @@ impl<'r> Draft<'r> {
         }
     }
 
-    /// Adds waiting changes in order, and returns those that are no longer valid.
+    /// Adds waiting changes in order, and returns those that it rejects, each with the reason.
     ///
     /// INVARIANT: changes are validated against the committed records, so none may depend on an
     /// earlier one in the same transaction. Every change depends on users, policies and trust
-    /// anchors, so a change to those gets a transaction of its own.
-    pub(super) fn fill(&mut self, waiting: &mut VecDeque<Change>) -> Vec<Change> {
-        let mut conflicting = Vec::new();
+    /// anchors, so a change to those gets a transaction of its own. So does a write of a key with a
+    /// quorum, whose label and ID restrict those of other keys.
+    pub(super) fn fill(&mut self, waiting: &mut VecDeque<Change>) -> Vec<(Change, CommitError)> {
+        let mut rejected = Vec::new();
         while let Some(change) = waiting.pop_front() {
             let is_exclusive = change
                 .edits
                 .iter()
-                .any(|edit| edit.affects_access(self.records));
+                .any(|edit| edit.affects_access(self.records) || edit.writes_quorum_key());
             if !self.transaction.changes.is_empty() && (is_exclusive || !self.can_include(&change))
             {
                 waiting.push_front(change);
                 break;
             }
             if !self.is_valid(&change) {
-                conflicting.push(change);
+                rejected.push((change, CommitError::Conflict));
+                continue;
+            }
+            if self.adds_ambiguity(&change) {
+                rejected.push((change, CommitError::KeyNameInUse));
                 continue;
             }
             if let Some(change) = self.add(change) {
@@ -90,7 +95,12 @@ impl<'r> Draft<'r> {
                 break;
             }
         }
-        conflicting
+        rejected
+    }
+
+    fn adds_ambiguity(&self, change: &Change) -> bool {
+        let mut written = change.edits.iter().filter_map(Edit::object);
+        written.any(|object| self.records.adds_ambiguity(object))
     }
 
     fn can_include(&self, change: &Change) -> bool {

@@ -11,7 +11,6 @@ use strongroom_key_protocol::frame::RequestFrame;
 use strongroom_key_protocol::wire::{Field, decode};
 
 use super::RequestContext;
-use super::sharing::check_names;
 use crate::changes::{AuditEvent, Change, CommitError, Edit};
 use crate::hsm::Hsm;
 use crate::jobs::{Job, PendingReply, Worker};
@@ -128,7 +127,9 @@ impl Hsm {
             }
             match error {
                 CommitError::Conflict => hsm.retry(pending),
-                CommitError::NotStored => pending.connection.reply_error(pending.id, error.into()),
+                CommitError::NotStored | CommitError::KeyNameInUse => {
+                    pending.connection.reply_error(pending.id, error.into());
+                }
             }
         };
         edits.extend(context.take_request_edit());
@@ -197,7 +198,6 @@ impl Hsm {
             self.budget.check_for_object()?;
         }
         let records = context.state.records();
-        check_names(&changed, Some(base.as_ref()), &records)?;
         let edits = vec![Edit::replace(&records, base, Some(changed))];
         drop(records);
         self.commit(context, pending, edits, event, reply);
@@ -230,9 +230,6 @@ impl Hsm {
             if context.state.records().object_count() + token_objects.len() > OBJECTS_MAX {
                 return Err(ErrorCode::DeviceMemory);
             }
-        }
-        for object in &token_objects {
-            check_names(object, None, &context.state.records())?;
         }
         let application = context.application;
         application.during(context.epoch, || application.add_objects(&session_objects))?;

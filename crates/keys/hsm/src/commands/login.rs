@@ -141,9 +141,7 @@ impl Hsm {
                 let on_commit = move |stored| match stored {
                     Ok(()) => hsm.enqueue_attempt(attempt, user),
                     Err(CommitError::Conflict) => hsm.count_attempt(attempt),
-                    Err(CommitError::NotStored) => {
-                        hsm.fail_attempt(attempt, ErrorCode::DeviceError)
-                    }
+                    Err(_) => hsm.fail_attempt(attempt, ErrorCode::DeviceError),
                 };
                 state.changes.submit(Change {
                     edits: vec![edit],
@@ -224,7 +222,7 @@ impl Hsm {
             // Another HSM counted an attempt. Counting this one again would conflict with that one
             // in turn.
             Err(CommitError::Conflict) => hsm.reset_attempts(attempt, generation, new_verifier),
-            Err(CommitError::NotStored) => hsm.fail_attempt(attempt, ErrorCode::DeviceError),
+            Err(_) => hsm.fail_attempt(attempt, ErrorCode::DeviceError),
         };
         state.changes.submit(Change {
             edits: vec![edit],

@@ -14,8 +14,7 @@ use crate::changes::AuditEvent;
 use crate::disclosure;
 use crate::hsm::Hsm;
 use crate::jobs::PendingReply;
-use crate::objects::attributes::has_key_material;
-use crate::objects::{Object, decode_sharers, is_key};
+use crate::objects::{decode_sharers, is_key};
 use crate::records::Records;
 use crate::users::name;
 
@@ -203,48 +202,6 @@ pub(super) fn resolve_sharers(
     // A sole admin could create a second one, approve as both, and override the key's quorum.
     if matches!(set.number(cka::MANAGE_QUORUM), Some(1..)) && !records.can_admins_approve() {
         return Err(ErrorCode::TooFewAdmins);
-    }
-    Ok(())
-}
-
-/// Checks that `key` gives no user of a key with a quorum a second key with the same label or ID,
-/// which an application could take for the first. `before` is the version that `key` replaces.
-/// Public keys are exempt, because they share both with their private keys.
-///
-/// # Errors
-/// [`ErrorCode::KeyNameInUse`] if it does.
-pub(super) fn check_names(
-    key: &Object,
-    before: Option<&Object>,
-    records: &Records,
-) -> Result<(), ErrorCode> {
-    let finds = |user: u32, key: &Object| key.is_used_by(user) || !key.flag(cka::PRIVATE);
-    if !has_key_material(key.class()) {
-        return Ok(());
-    }
-    for number in [cka::LABEL, cka::ID] {
-        let Some(value @ [_, ..]) = key.attributes().get(number) else {
-            continue;
-        };
-        // An existing duplicate must not block a change.
-        let is_new_to = |user: u32| match before {
-            Some(before) => !finds(user, before) || before.attributes().get(number) != Some(value),
-            None => true,
-        };
-        let shadows = |second: &Object, first: &Object| {
-            let mut users = first.sharers().chain([first.owner]);
-            first.is_quorum_key() && users.any(|user| finds(user, second) && is_new_to(user))
-        };
-        let mut template = AttributeSet::default();
-        template.set(number, value);
-        let template = template.encode();
-        let is_ambiguous = records
-            .matching(cka::Attributes::from_encoded(&template), 0)
-            .filter(|other| other.handle != key.handle && has_key_material(other.class()))
-            .any(|other| shadows(key, other.as_ref()) || shadows(other.as_ref(), key));
-        if is_ambiguous {
-            return Err(ErrorCode::KeyNameInUse);
-        }
     }
     Ok(())
 }

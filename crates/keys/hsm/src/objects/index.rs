@@ -39,6 +39,11 @@ impl Index {
         }
     }
 
+    /// Returns the handles of the objects whose indexed attribute `number` may have this value.
+    pub(crate) fn candidates_with(&self, number: u32, value: &[u8]) -> Option<&BTreeSet<u64>> {
+        self.lists.get(&term(number, value))
+    }
+
     /// Returns the handles above `after` of the objects that may match, in order.
     pub(crate) fn candidates(
         &self,
@@ -62,9 +67,13 @@ impl Index {
 }
 
 fn terms(attributes: Attributes<'_>) -> impl Iterator<Item = u64> {
-    INDEXED.into_iter().filter_map(move |number| {
-        let mut hasher = DefaultHasher::new();
-        (number, attributes.get(number)?).hash(&mut hasher);
-        Some(hasher.finish())
-    })
+    INDEXED
+        .into_iter()
+        .filter_map(move |number| Some(term(number, attributes.get(number)?)))
+}
+
+fn term(number: u32, value: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (number, value).hash(&mut hasher);
+    hasher.finish()
 }

@@ -683,6 +683,99 @@ fn nobody_gives_an_application_a_second_key_with_the_same_label_or_id() {
     }
 }
 
+fn generate_pair(
+    cluster: &mut Cluster,
+    client: &Client,
+    public: Template,
+    private: &Template,
+) -> Result<api::KeyPair, ErrorCode> {
+    let (public, private) = (
+        public.number(cka::PARAMETER_SET, 2).encode(),
+        private.encode(),
+    );
+    let command = api::GenerateKeyPair {
+        mechanism: ckm::ML_KEM_KEY_PAIR_GEN,
+        parameter: Parameter::None,
+        public: Attributes::from_encoded(&public),
+        private: Attributes::from_encoded(&private),
+    };
+    cluster.call(client, &command)
+}
+
+/// Returns the request that imports the public key of `pair`, which is from [`generate_pair`].
+fn import_public_key(pair: &api::KeyPair, template: Template) -> Vec<u8> {
+    let attributes = Attributes::from_encoded(&pair.public.attributes);
+    let encoded = template
+        .number(cka::CLASS, class::PUBLIC_KEY)
+        .number(cka::KEY_TYPE, key_type::ML_KEM)
+        .number(cka::PARAMETER_SET, 2)
+        .bytes(cka::VALUE, attributes.get(cka::VALUE).unwrap())
+        .encode();
+    let template = Attributes::from_encoded(&encoded);
+    frame(&api::CreateObject { template })
+}
+
+#[test]
+fn only_its_own_public_key_has_the_name_of_a_private_key_with_a_quorum() {
+    const IN_USE: Option<ErrorCode> = Some(ErrorCode::KeyNameInUse);
+    for number in [cka::LABEL, cka::ID] {
+        let mut cluster = Cluster::with_users(1);
+        let [alice, carol] = ["alice", "carol"].map(|name| cluster.log_in(name));
+        let named = || token_key().bytes(number, b"pair");
+        let guarded = managed_key(b"bob").bytes(number, b"pair");
+
+        // A public key that has the name first keeps it.
+        let foreign = generate_pair(&mut cluster, &carol, named(), &token_key()).unwrap();
+        let refused = generate_pair(&mut cluster, &alice, named(), &guarded);
+        assert_eq!(refused.err(), IN_USE);
+        let rename = |name: &[u8]| {
+            let encoded = Template::new().bytes(number, name).encode();
+            frame(&api::SetAttributes {
+                object: foreign.public.handle,
+                template: Attributes::from_encoded(&encoded),
+            })
+        };
+        cluster.request(&carol, &rename(b"other")).unwrap();
+        let own = generate_pair(&mut cluster, &alice, named(), &guarded).unwrap();
+        assert_eq!(cluster.request(&carol, &rename(b"pair")).err(), IN_USE);
+
+        // The owner can delete the public key and restore it, but nobody can replace it.
+        let object = own.public.handle;
+        cluster
+            .call(&alice, &api::DestroyObject { object })
+            .unwrap();
+        let replace = import_public_key(&foreign, named());
+        for user in [&alice, &carol] {
+            assert_eq!(cluster.request(user, &replace).err(), IN_USE);
+        }
+        let restore = import_public_key(&own, named());
+        cluster.request(&alice, &restore).unwrap();
+    }
+}
+
+#[test]
+fn of_two_simultaneous_keys_only_one_gets_the_name_of_a_key_with_a_quorum() {
+    let guarded = generate_key(managed_key(b"bob").bytes(cka::LABEL, b"records"));
+    let plain = generate_key(token_key().bytes(cka::LABEL, b"records"));
+    // On one HSM the two could share a transaction. On two, each is unaware of the other.
+    for (hsm, order) in [(0, [0, 1]), (0, [1, 0]), (1, [0, 1]), (1, [1, 0])] {
+        let mut cluster = Cluster::with_users(1);
+        let alice = cluster.log_in_on(cluster.connect_to(0, &[]), "alice");
+        let bob = cluster.log_in_on(cluster.connect_to(hsm, &[]), "bob");
+        let requests = [(&alice, &guarded), (&bob, &plain)];
+        for (client, request) in order.map(|index: usize| requests[index]) {
+            client.send(request);
+        }
+        let errors = [&alice, &bob].map(|client| cluster.wait(client).unwrap().err());
+        assert!(errors.contains(&None), "{errors:?}");
+        assert!(
+            errors.contains(&Some(ErrorCode::KeyNameInUse)),
+            "{errors:?}"
+        );
+        assert_eq!(cluster.objects(&bob).len(), 1);
+    }
+}
+
 #[test]
 fn a_replica_does_not_take_the_name_of_a_key_with_a_quorum() {
     let mut cluster = Cluster::with_app(1);
