@@ -27,7 +27,7 @@ enum Command {
     /// Enrol or remove approvers, or change their threshold
     ///
     /// The present approvers must approve this, and it ends all other pending requests. The first
-    /// approvers come from `strongroom account set-approvers`.
+    /// approvers are enrolled on the server, with its command `account set-approvers`.
     #[command(after_help = help::examples(&[
         "strongroom approver update --add dana=dana.pub --remove carol",
         "strongroom approver update --threshold 3",

@@ -77,8 +77,8 @@ enum Action {
     CancelDeletion(Target),
     /// Make destroying a key, or changing its policy, need approval
     ///
-    /// The account needs approvers: see `strongroom account set-approvers`. Disabling the key,
-    /// revoking a grant and adding a Deny of its use stay immediate.
+    /// The account needs approvers, whom the server's command `account set-approvers` enrols.
+    /// Disabling the key, revoking a grant and adding a Deny of its use stay immediate.
     #[command(after_help = crate::help::examples(&[
         "strongroom key protect payments",
         "strongroom key protect --cluster cluster-2a23b4cdefg",
