@@ -2,7 +2,6 @@
 
 from functools import partial
 
-import pytest
 from approvers import Approvers, awaited
 from journal_site import Site, destroy, journal, new_key, recovery, wait_for_copy
 from nodes import Node
@@ -33,7 +32,6 @@ def test_a_restore_keeps_earlier_protections_and_lists_those_that_it_undoes(site
     restored.connect("kms").schedule_key_deletion(KeyId=early)
 
 
-@pytest.mark.long
 def test_a_standby_changes_no_protected_key_and_continues_a_request_once_it_is_promoted(site: Site) -> None:
     main = site.begin(site.single("a"))
     approvers, key = Approvers(site.folder, site.root), new_key(main)
