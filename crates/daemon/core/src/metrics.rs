@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use strongroom_aws::error::{Exception, KmsException};
+use strongroom_audit::cloudtrail::is_denial;
+use strongroom_aws::error::Exception;
 
 mod durations;
 
@@ -55,10 +56,10 @@ impl CallResult {
 
     /// Classifies a call that ended with `exception`.
     pub(crate) fn of_exception(exception: Exception) -> Self {
-        match exception {
-            Exception::Kms(KmsException::AccessDenied) => Self::Denied,
-            Exception::Kms(KmsException::Throttling) => Self::Throttled,
-            other if other.status() >= 500 => Self::ServerError,
+        match exception.name() {
+            name if is_denial(name) => Self::Denied,
+            "Throttling" | "ThrottlingException" | "SlowDown" => Self::Throttled,
+            _ if exception.status() >= 500 => Self::ServerError,
             _ => Self::ClientError,
         }
     }

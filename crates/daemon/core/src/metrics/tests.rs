@@ -16,6 +16,8 @@ fn every_failure_has_a_result() {
     let cases = [
         (refuse(KmsException::AccessDenied), CallResult::Denied),
         (refuse(KmsException::Throttling), CallResult::Throttled),
+        (refuse(QueryException::AccessDenied), CallResult::Denied),
+        (refuse(QueryException::Throttling), CallResult::Throttled),
         (refuse(KmsException::NotFound), CallResult::ClientError),
         (refuse(KmsException::LimitExceeded), CallResult::ClientError),
         (refuse(KmsException::KmsInternal), CallResult::ServerError),

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use strongroom_aws::error::{CloudHsmException, Exception, KmsException, QueryException};
-use strongroom_aws::s3;
+use strongroom_audit::cloudtrail::is_denial;
+use strongroom_aws::error::KmsException;
 use strongroom_base::UnixMillis;
 use strongroom_store::Table;
 
@@ -26,7 +26,7 @@ pub(super) fn note(call: &Call<'_>, failure: Option<&Failure>, duration: Duratio
         is_in_use: &|| is_region_in_use(call),
     };
     if let Some(Failure::Refused(refusal)) = failure {
-        if is_denial(refusal.exception) {
+        if is_denial(refusal.exception.name()) {
             return series::note_denial(measurements, origin, call.op, time);
         }
         if refusal.exception == KmsException::KmsInvalidState.into() && call.op.audit.is_read_only()
@@ -42,16 +42,6 @@ fn is_region_in_use(call: &Call<'_>) -> bool {
     let scope = [call.caller.account.as_str(), call.region.as_str()].map(str::as_bytes);
     let has_any = |table| call.core.records.has_any(table, &scope).unwrap_or(true);
     regions::exists(&call.region) || has_any(Table::Alarms) || has_any(Table::Keys)
-}
-
-fn is_denial(exception: Exception) -> bool {
-    matches!(
-        exception,
-        Exception::Kms(KmsException::AccessDenied)
-            | Exception::Query(QueryException::AccessDenied)
-            | Exception::CloudHsm(CloudHsmException::AccessDenied)
-            | Exception::S3(s3::Code::AccessDenied)
-    )
 }
 
 fn note_pending_keys(call: &Call<'_>, time: UnixMillis) {
