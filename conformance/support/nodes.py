@@ -116,7 +116,9 @@ class Node(Operator):
     def command(self, *words: str, status: int = 0) -> str:
         """Runs a command that must exit with `status`, and returns its standard output and error."""
         done = self.attempt(*words)
-        assert done.returncode == status, done.stdout + done.stderr + self.log()[-3000:]
+        # A summary of failures has only the first line.
+        summary = f"`{' '.join(words)}` exited with {done.returncode}: {' '.join(done.stderr.split())}"
+        assert done.returncode == status, f"{summary}\n{done.stdout}{self.log()[-3000:]}"
         return done.stdout + done.stderr
 
     def spawn(self, *options: str) -> None:
