@@ -29,6 +29,7 @@ impl Records {
         Keys {
             keys: List(keys),
             has_more: remaining.peek().is_some(),
+            can_admins_approve: self.can_admins_approve(),
         }
     }
 

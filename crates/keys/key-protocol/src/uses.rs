@@ -128,6 +128,8 @@ crate::message! {
         keys: List<KeyDescription>,
         /// Whether further keys follow.
         has_more: bool,
+        /// Whether enough admins have signing keys to approve changes of users.
+        can_admins_approve: bool,
     }
     /// A token key.
     KeyDescription {

@@ -35,6 +35,8 @@ pub struct KeyPage {
     pub keys: Vec<Key>,
     /// The `after` of the next page, or `None` on the last one.
     pub next: Option<u64>,
+    /// Whether two admins have signing keys. Until then, one admin can override the quorum of a key.
+    pub can_admins_approve: bool,
 }
 
 /// A token key.
@@ -126,6 +128,7 @@ pub async fn keys(
             .collect::<Result<_, _>>()
             .map_err(InventoryError::Storage)?,
         next: page.has_more.then_some(last),
+        can_admins_approve: page.can_admins_approve,
     })
 }
 

@@ -272,6 +272,7 @@ fn the_service_reads_token_keys_in_pages() {
     let page = |after| control(cluster.hsm(1), &DescribeKeys { after, limit: 2 });
     let (first, second) = (page(0), page(handles[1]));
     assert!(first.has_more && !second.has_more);
+    assert!(first.can_admins_approve);
     let keys: Vec<_> = first.keys.0.iter().chain(&second.keys.0).collect();
     assert_eq!(Vec::from_iter(keys.iter().map(|key| key.handle)), handles);
     let key = keys[0];

@@ -19,6 +19,11 @@ pub(super) const NEEDED_PENDING_DELETION: Kind = kind(
 pub(super) const NEEDED_UNUSABLE: Kind = kind("needed-unusable", "high", "Needed key is unusable");
 pub(super) const OPEN_ROLE: Kind = kind("open-role", "high", "Open to strangers through a role");
 pub(super) const ROOT_CREDENTIAL: Kind = kind("root-credential", "high", "Active root credential");
+pub(super) const SINGLE_ADMIN: Kind = kind(
+    "single-admin",
+    "high",
+    "One HSM admin can override a quorum",
+);
 pub(super) const OPEN_TO_ACCOUNTS: Kind =
     kind("open-to-other-accounts", "medium", "Open to other accounts");
 pub(super) const ADMINISTERS_AND_USES: Kind =
@@ -45,13 +50,14 @@ pub(super) const UNUSED_KEY: Kind = kind("unused-key", "low", "Unused key");
 pub(super) const UNDETERMINED: Kind = kind("undetermined", "unknown", "Not determined");
 
 /// All kinds, the most severe first.
-pub(super) const KINDS: [Kind; 18] = [
+pub(super) const KINDS: [Kind; 19] = [
     OPEN_TO_EVERYONE,
     OPEN_ROLE,
     NEEDED_PENDING_DELETION,
     NEEDED_UNUSABLE,
     CALLED_PENDING_DELETION,
     ROOT_CREDENTIAL,
+    SINGLE_ADMIN,
     OPEN_TO_ACCOUNTS,
     ADMINISTERS_AND_USES,
     READ_ONLY_READS_VALUES,
@@ -93,6 +99,7 @@ impl Finding {
             READ_ONLY_READS_VALUES,
             NO_SPLIT_KNOWLEDGE,
             CUSTODY_UNCONFIRMED,
+            SINGLE_ADMIN,
             UNPROTECTED_CLUSTER,
             UNDETERMINED,
         ];

@@ -7,11 +7,13 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudhsm::clusters;
-use strongroom_service_cloudhsm::inventory::InventoryError;
+use strongroom_service_cloudhsm::inventory::{self, InventoryError, Key};
 use strongroom_service_cloudhsm::queries::ResourceName;
 use strongroom_service_cloudhsm::records::HsmClusterRecord;
 
-use super::findings::{Finding, UNDETERMINED, UNPROTECTED_CLUSTER, UNUSED_KEY, counted};
+use super::findings::{
+    Finding, SINGLE_ADMIN, UNDETERMINED, UNPROTECTED_CLUSTER, UNUSED_KEY, counted,
+};
 use super::listing::After;
 use super::model::{HsmClusterEntry, HsmGapEntry, HsmKeyEntry, Scope};
 use super::page::Page;
@@ -39,8 +41,11 @@ pub(super) async fn add_clusters(
         let name = ResourceName::of_cluster(&cluster);
         let mut entry = cluster_entry(page.scope, &name, cluster.created.into(), &coverage);
         entry.protected = protection::is_on(call, page, &cluster.id)?;
-        if entry.protected == Some(false) && has_key_with_quorum(call, page, &cluster).await? {
-            entry.findings.push(unprotected(&name));
+        let is_unprotected = entry.protected == Some(false);
+        match check_quorums(call, &cluster, &name, is_unprotected).await {
+            Ok(findings) => entry.findings.extend(findings),
+            Err(InventoryError::Storage(failure)) => return Err(failure),
+            Err(InventoryError::NoServingHsm) => omit(page, list_hsm_keys::not_served(&cluster)),
         }
         page.add_hsm_cluster(&entry);
         if page.is_full() {
@@ -93,31 +98,38 @@ pub(super) async fn add_keys(
     Ok(None)
 }
 
-/// Returns whether a key of `cluster` is known to have a quorum, and notes if no HSM can tell.
-async fn has_key_with_quorum(
+/// Returns the ways in which one person can get round the quorum of a key in `cluster`.
+async fn check_quorums(
     call: &Call<'_>,
-    page: &mut Page<'_>,
     cluster: &HsmClusterRecord,
-) -> Result<bool, Failure> {
+    name: &ResourceName,
+    is_unprotected: bool,
+) -> Result<Vec<Finding>, InventoryError> {
     let mut after = None;
     loop {
-        match list_hsm_keys::page(call.core, cluster, after, KEYS_AT_ONCE).await {
-            Ok(listed) if listed.keys.iter().any(has_quorum) => return Ok(true),
-            Ok(listed) => after = listed.next,
-            Err(InventoryError::Storage(failure)) => return Err(failure),
-            Err(InventoryError::NoServingHsm) => {
-                omit(page, list_hsm_keys::not_served(cluster));
-                return Ok(false);
-            }
+        let listed = inventory::keys(call.core, cluster, after, KEYS_AT_ONCE).await?;
+        let mut findings = Vec::from_iter((!listed.can_admins_approve).then(single_admin));
+        findings.extend(is_unprotected.then(|| unprotected(name)));
+        if findings.is_empty() || listed.keys.iter().any(has_quorum) {
+            return Ok(findings);
         }
+        after = listed.next;
         if after.is_none() {
-            return Ok(false);
+            return Ok(Vec::new());
         }
     }
 }
 
-fn has_quorum(key: &HsmKey) -> bool {
-    key.management_quorum.0 > 0 || key.use_quorum.0 > 0
+fn has_quorum(key: &Key) -> bool {
+    key.management_quorum > 0 || key.use_quorum > 0
+}
+
+fn single_admin() -> Finding {
+    SINGLE_ADMIN.with(
+        "A key has a quorum, but fewer than two admins have a signing key, so one admin can create \
+         another and approve as both. Have three admins each run `strongroom cloudhsm user \
+         register-key`.",
+    )
 }
 
 fn unprotected(cluster: &ResourceName) -> Finding {

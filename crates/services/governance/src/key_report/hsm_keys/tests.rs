@@ -86,10 +86,17 @@ fn a_label_stays_text_in_html_and_csv() {
 #[test]
 fn a_quorum_for_use_or_for_management_calls_for_a_protected_cluster() {
     for (of_use, of_management, expected) in [(0, 0, false), (0, 2, true), (2, 0, true)] {
-        let key = HsmKey {
-            use_quorum: QuorumSize(of_use),
-            management_quorum: QuorumSize(of_management),
-            ..key("a", "secret-key", None)
+        let key = Key {
+            handle: 1,
+            label: "a".to_owned(),
+            class: "secret-key",
+            key_type: "aes".to_owned(),
+            owner: "alice".to_owned(),
+            sharers: Vec::new(),
+            use_quorum: of_use,
+            management_quorum: of_management,
+            is_extractable: false,
+            last_use: None,
         };
         assert_eq!(has_quorum(&key), expected, "{of_use} {of_management}");
     }
