@@ -89,11 +89,12 @@ def test_resume_waits_for_a_backup_that_reads_the_audit_log(site: Site) -> None:
     main = site.begin(site.single("a"))
     changes, lost = lose_changes(site, main, new_key(main))
     start_unconfirmed(site, main)
-    shutil.copytree(lost, site.target, dirs_exist_ok=True)
-    changes.assert_listed(main)
     resume = ("resume", "--keep", "journal", "--yes")
 
+    # Without the lock, the server could replace its log as soon as the archived one returns.
     with ThreadPoolExecutor(1) as pool, reading_audit_log(main):
+        shutil.copytree(lost, site.target, dirs_exist_ok=True)
+        changes.assert_listed(main)
         assert "a backup is still reading" in main.command(*resume, status=1)
         repeated = pool.submit(main.command, *resume)
         wait(main, lambda: main.log().count("waiting for a backup") == 2)
