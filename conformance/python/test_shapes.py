@@ -75,6 +75,9 @@ def in_our_names(name: str, shape: Shape) -> Shape:
         shape["members"].append(["RequireCrlListener", "Boolean"])
     if name == "GetParametersByPathResult":
         shape["members"].append(["OmittedByDeny", "Boolean"])
+    # AWS tells the end of a recovery window only to the caller of DeleteSecret.
+    if name in ("DescribeSecretResponse", "SecretListEntry"):
+        shape["members"].append(["DeletionDate", "DeletionDateType"])
     if name in SECRET:
         shape["sensitive"] = True
     # The tagging API also returns the codes of other services, which its enumeration lacks.

@@ -38,6 +38,9 @@ def check_shape(shape: Client, found: Any) -> None:  # noqa: ANN401 (JSON)
     """botocore ignores unknown members and wrong types. Lengths are not checked: the model's own limits conflict."""
     match shape.type_name:
         case "structure":
+            # Our addition to the description of a deleted secret, and of no other.
+            if "DeletedDate" in found:
+                check_shape(shape.members["DeletedDate"], found.pop("DeletionDate"))
             assert set(shape.required_members) <= found.keys() <= shape.members.keys(), shape.name
             for name, member in found.items():
                 check_shape(shape.members[name], member)

@@ -3,11 +3,11 @@
 
 use strongroom_aws::secretsmanager::{
     AutomaticallyRotateAfterDaysType, CrossAccountPrimaryType, CrossAccountReplicaEntry,
-    CrossAccountReplicaListType, DeletedDateType, DescribeSecretRequest, DescribeSecretResponse,
-    LastAccessedDateType, LastChangedDateType, LastRotatedDateType, NextRotationDateType,
-    ReplicationStatusListType, ReplicationStatusType, RotationEnabledType, RotationRulesType,
-    SecretListEntry, SecretVersionStagesType, SecretVersionsToStagesMapType, StatusMessageType,
-    StatusType, Tag, TagListType, TimestampType,
+    CrossAccountReplicaListType, DeletedDateType, DeletionDateType, DescribeSecretRequest,
+    DescribeSecretResponse, LastAccessedDateType, LastChangedDateType, LastRotatedDateType,
+    NextRotationDateType, ReplicationStatusListType, ReplicationStatusType, RotationEnabledType,
+    RotationRulesType, SecretListEntry, SecretVersionStagesType, SecretVersionsToStagesMapType,
+    StatusMessageType, StatusType, Tag, TagListType, TimestampType,
 };
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -52,6 +52,7 @@ impl Operation for DescribeSecret {
             last_changed_date: entry.last_changed_date,
             last_accessed_date: entry.last_accessed_date,
             deleted_date: entry.deleted_date,
+            deletion_date: entry.deletion_date,
             next_rotation_date: entry.next_rotation_date,
             tags: entry.tags,
             version_ids_to_stages: entry.secret_versions_to_stages,
@@ -93,6 +94,9 @@ pub(super) fn entry(core: &Core, secret: &Secret) -> SecretListEntry {
         deleted_date: record
             .deletion
             .map(|deletion| DeletedDateType(deletion.requested.into())),
+        deletion_date: record
+            .deletion
+            .map(|deletion| DeletionDateType(deletion.due.into())),
         next_rotation_date: rotation
             .and_then(|it| it.overdue_since.or(it.window.map(|window| window.end)))
             .map(|date| NextRotationDateType(date.into())),

@@ -156,8 +156,12 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "With ForceDeleteWithoutRecovery, the name is free as soon as the call returns.",
     ),
     (
+        "DescribeSecret",
+        "A deleted secret also has DeletionDate, the end of its recovery window.",
+    ),
+    (
         "ListSecrets",
-        "The filters `description` and `all` split text into words only at punctuation and spaces, and every word of a value must match.",
+        "A deleted secret also has DeletionDate. The filters `description` and `all` split text into words only at punctuation and spaces, and every word of a value must match.",
     ),
     (
         "PutSecretValue",

@@ -127,6 +127,8 @@ structure! {
         replication_status: ReplicationStatusListType = "ReplicationStatus";
         cross_account_primary: CrossAccountPrimaryType = "CrossAccountPrimary";
         cross_account_replicas: CrossAccountReplicaListType = "CrossAccountReplicas";
+        // Not in AWS's model, so its SDKs ignore it.
+        deletion_date: DeletionDateType = "DeletionDate";
     }
 }
 
@@ -192,6 +194,8 @@ structure! {
         owning_service: OwningServiceType = "OwningService";
         created_date: TimestampType = "CreatedDate";
         primary_region: RegionType = "PrimaryRegion";
+        // Not in AWS's model, so its SDKs ignore it.
+        deletion_date: DeletionDateType = "DeletionDate";
     }
 }
 
