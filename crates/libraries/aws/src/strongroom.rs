@@ -391,6 +391,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<AllowAccessRequest, ChangeAccessResponse>("AllowAccess"),
     OperationModel::new::<CheckPolicyRequest, CheckPolicyResponse>("CheckPolicy"),
     OperationModel::new::<DescribeOwnAccessRequest, DescribeOwnAccessResponse>("DescribeOwnAccess"),
+    OperationModel::new::<ExplainOwnDenialRequest, ExplainOwnDenialResponse>("ExplainOwnDenial"),
     OperationModel::new::<ListOwnNamesRequest, ListOwnNamesResponse>("ListOwnNames"),
     OperationModel::new::<ListEffectiveAccessRequest, ListEffectiveAccessResponse>(
         "ListEffectiveAccess",

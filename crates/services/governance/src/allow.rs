@@ -6,8 +6,10 @@
 
 mod administrators;
 mod assets;
+mod auditor;
 pub(crate) mod change;
 pub(crate) mod creation;
+pub(crate) mod denial;
 pub(crate) mod effective;
 mod given;
 mod holder;

@@ -133,6 +133,7 @@ table! {
     "DescribeOwnAccess" json::<allow::own::DescribeOwnAccess>, Nothing [], Read;
     "ExplainAccess" json::<explain_access::ExplainAccess>, Named("the resource; the principal") ["strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
     "ExplainDenial" json::<explain_denial::ExplainDenial>, Named("the event history; the resource; the principal") ["cloudtrail:LookupEvents", "strongroom:ExplainAccess", "iam:SimulatePrincipalPolicy"], Read;
+    "ExplainOwnDenial" json::<allow::denial::ExplainOwnDenial>, Nothing [], Read;
     "GetApprovalRequest" json::<protection::requests::GetApprovalRequest>, Account ["strongroom:GetApprovalRequest"], Read;
     "GetKeyReport" json::<key_report::GetKeyReport>, Account ["kms:ListKeys"], Read;
     "ListAccess" json::<list_access::ListAccess>, Named("all users and roles; the resource") ["iam:ListUsers", "iam:ListRoles", "strongroom:ListAccess", "iam:SimulatePrincipalPolicy"], Read;
@@ -202,6 +203,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("DescribeOwnAccess", OF_TEAMS),
     ("ExplainAccess", NOT_IN_AWS),
     ("ExplainDenial", NOT_IN_AWS),
+    ("ExplainOwnDenial", OF_TEAMS),
     ("GetApprovalRequest", OF_PROTECTION),
     (
         "GetKeyReport",

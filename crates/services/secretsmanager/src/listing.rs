@@ -65,18 +65,18 @@ impl Operation for ListSecrets {
     }
 }
 
-/// Returns the first `limit` names after `after` that begin with `prefix`, without deleted secrets.
-/// It checks no permission.
+/// Returns the first `limit` names after `after` that begin with `prefix`. It checks no permission.
 pub async fn names_with_prefix(
     records: &Repository,
     place: &Place,
     (prefix, after): (&str, &str),
+    includes_deleted: bool,
     limit: usize,
 ) -> Result<Vec<String>, Failure> {
     let catalog = records.view::<Catalog>(place).await?;
     let entries = catalog
         .with_prefix(Field::Name, prefix)
-        .filter(|entry| &*entry.name > after && !entry.is_deleted);
+        .filter(|entry| &*entry.name > after && (includes_deleted || !entry.is_deleted));
     let names = entries.take(limit).map(|entry| entry.name.to_string());
     Ok(names.collect())
 }

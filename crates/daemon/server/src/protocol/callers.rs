@@ -143,6 +143,7 @@ impl<'r> Sent<'r> {
                     | "SearchKeys"
                     | "ListKeyDependents"
                     | "DescribeOwnAccess"
+                    | "ExplainOwnDenial"
                     | "ListOwnNames"
             )
         };

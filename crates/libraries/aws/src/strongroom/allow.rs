@@ -3,8 +3,8 @@
 use std::fmt;
 
 use super::{
-    ActionList, EventMarker, EventTime, Marker, PageSize, PrincipalName, ResourceName, Text,
-    TextList,
+    ActionList, ActionName, EventMarker, EventTime, Marker, PageSize, PrincipalName, ResourceName,
+    Text, TextList,
 };
 use crate::time::iso8601;
 use crate::{boolean, enumeration, integer, list, structure, text};
@@ -35,6 +35,7 @@ list!(EffectiveAccessList of EffectiveAccess);
 list!(GroupNameList of PrincipalName, 0..=10);
 list!(HeldPermissionList of HeldPermission);
 list!(LevelDefinitionList of LevelDefinition);
+list!(PlannedDeletionList of PlannedDeletion);
 list!(PrincipalSummaryList of PrincipalSummary);
 list!(ResourceUseList of ResourceUse);
 list!(UnusedPermissionList of UnusedPermission);
@@ -109,6 +110,7 @@ structure! {
         given_by: Text = "GivenBy";
         shared_by: Text = "SharedBy";
         is_removable: Switch = "Removable";
+        deletion_date: EventTime = "DeletionDate";
     }
 }
 
@@ -127,6 +129,7 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     ListEffectiveAccessResponse {
         access: EffectiveAccessList = "Access", required;
+        blocked: EffectiveAccessList = "Blocked";
         resource_arns: TextList = "ResourceArns", required;
         is_owner: Switch = "Owner";
         notes: TextList = "Notes", required;
@@ -172,9 +175,27 @@ structure! {
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
+    ExplainOwnDenialRequest {
+        kind: AssetType = "Type", required;
+        name: ResourceName = "Name", required;
+        action: ActionName = "Action", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ExplainOwnDenialResponse {
+        explanation: Text = "Explanation", required;
+        other_regions: TextList = "OtherRegions", required;
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
     ListOwnNamesRequest {
         kind: AssetType = "Type", required;
         prefix: ResourceName = "Prefix", required;
+        includes_planned_deletion: Switch = "IncludePlannedDeletion";
         marker: Marker = "Marker";
     }
 }
@@ -183,7 +204,16 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     ListOwnNamesResponse {
         names: TextList = "Names", required;
+        planned_deletions: PlannedDeletionList = "PlannedDeletions";
         next_marker: Marker = "NextMarker";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    PlannedDeletion {
+        name: Text = "Name", required;
+        deletion_date: EventTime = "DeletionDate", required;
     }
 }
 
@@ -454,6 +484,8 @@ structure! {
         permission: Text = "Permission", required;
         finding: Text = "Finding", required;
         commands: TextList = "Commands", required;
+        is_used: Switch = "Used";
+        narrowing: AccessNarrowing = "Narrowing";
     }
 }
 

@@ -5,17 +5,26 @@ use std::ops::RangeInclusive;
 
 use serde_json::Value;
 use strongroom_audit::Record;
-use strongroom_audit::cloudtrail::{Filter, OutcomeFilter};
+use strongroom_audit::cloudtrail::{Filter, OutcomeFilter, Synonyms};
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 
 use super::Search;
+use crate::copies::registry::lost_in_restores;
 use crate::history::{GLOBAL_REGION, GLOBAL_SOURCE, Query, Uses};
 
 const PAGE_SIZE: usize = 200;
 /// The most records in the outbox that are compared with the log.
 const UNLOGGED_MAX: usize = 2000;
+/// The members of a request that name a user, group or role.
+const NAME_MEMBERS: [&str; 5] = [
+    "groupName",
+    "newGroupName",
+    "newUserName",
+    "roleName",
+    "userName",
+];
 
 /// A successful call of IAM.
 pub struct IamChange {
@@ -33,20 +42,29 @@ pub struct IamChanges {
     pub changes: Vec<IamChange>,
     /// Whether some may be missing.
     pub has_gap: bool,
+    /// The time before which pruning or a restore has removed changes. Only the first page has it.
+    pub log_start: Option<UnixMillis>,
     /// The position of the next page.
     pub next: Option<String>,
 }
 
-/// Reads the calls of these `operations` in the caller's account. It authorizes nothing.
+/// Reads the calls of these `operations` in the caller's account. If there are `names` of users,
+/// groups or roles, it reads only the calls that name one of them. It authorizes nothing.
 pub async fn iam_changes(
     call: &Call<'_>,
     operations: &[&str],
+    names: &[String],
     period: RangeInclusive<UnixMillis>,
     position: Option<&str>,
 ) -> Result<IamChanges, Failure> {
     let filter = Filter {
         outcome: Some(OutcomeFilter::Success),
         operations: operations.iter().map(|name| (*name).to_owned()).collect(),
+        resource: names.first().cloned(),
+        synonyms: Synonyms {
+            resources: names.to_vec(),
+            ..Synonyms::default()
+        },
         ..Filter::default()
     };
     let mut search = Search {
@@ -66,7 +84,7 @@ pub async fn iam_changes(
         ..search.whole_history(filter)
     };
     let unlogged = match position {
-        None => in_outbox(call, operations, &period)?,
+        None => in_outbox(call, operations, names, &period)?,
         Some(_) => Some(Vec::new()),
     };
     let (found, next) = search.read(query, position, PAGE_SIZE).await?;
@@ -88,6 +106,7 @@ pub async fn iam_changes(
     Ok(IamChanges {
         changes: changes.collect(),
         has_gap: !is_current || !search.gaps.is_empty(),
+        log_start: search.pruned_before.max(lost_in_restores(call.core)),
         next,
     })
 }
@@ -96,15 +115,22 @@ pub async fn iam_changes(
 fn in_outbox(
     call: &Call<'_>,
     operations: &[&str],
+    names: &[String],
     period: &RangeInclusive<UnixMillis>,
 ) -> Result<Option<Vec<String>>, Failure> {
     let page = call.core.records.outbox(None, UNLOGGED_MAX)?;
     let entries = page.entries.iter();
     let records = entries.filter_map(|entry| Record::decode(&entry.payload).ok());
+    let has_name = |record: &Record| {
+        let text = |member| record.parameters.as_ref()?.get(member)?.as_text();
+        let mut named = NAME_MEMBERS.into_iter().filter_map(text);
+        named.any(|own| names.iter().any(|name| name.eq_ignore_ascii_case(own)))
+    };
     let changes = records.filter(|record| {
         record.account == call.caller.account
             && operations.contains(&record.operation.as_str())
             && period.contains(&record.time)
+            && (names.is_empty() || has_name(record))
     });
     let ids = changes.map(|record| record.event_id).collect();
     Ok(page.next.is_none().then_some(ids))

@@ -86,6 +86,26 @@ impl Asset {
         Ok(Listed { records, next })
     }
 
+    /// Returns the end of the recovery window of a deleted secret.
+    pub(super) fn deletion_date(&self) -> Option<EventTime> {
+        match &self.resource {
+            Resource::Secret(secret) => Some(EventTime(secret.record.deletion?.due.into())),
+            _ => None,
+        }
+    }
+
+    /// Returns false if the text of a generated policy has no permission on it. This is much faster
+    /// than parsing the policy.
+    pub(super) fn may_be_in(&self, document: &str) -> bool {
+        let arn = self.resource.arn();
+        let stem = match (self.kind, arn.rsplit_once('-')) {
+            (AssetType::Secret, Some((stem, _))) => stem,
+            _ => arn,
+        };
+        let mut folders = arn.match_indices('/').filter_map(|(at, _)| arn.get(..=at));
+        document.contains(stem) || folders.any(|folder| document.contains(&format!("{folder}*")))
+    }
+
     /// Returns false for a use that a key of this type does not have.
     pub(super) fn supports(&self, action: &str) -> bool {
         match &self.resource {
@@ -387,6 +407,7 @@ pub(super) fn describe(
         },
         shared_by: giver.owner().map(Into::into),
         is_removable: None,
+        deletion_date: None,
     })
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strongroom_aws::strongroom::{
     AssetType, EffectiveAccess, EffectiveAccessList, HeldPermission, HeldPermissionList,
     HolderType, ListEffectiveAccessRequest, ListEffectiveAccessResponse, Marker, PermissionLevel,
-    Switch,
+    Switch, TextList,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::Failure;
@@ -22,13 +22,13 @@ use super::policy::covers;
 use super::probe::Actor;
 use super::rights::{RIGHTS, Right, list_action};
 use super::sessions::remaining::{self, About};
-use super::{invalid, is_on, outsiders, relatives, trust};
+use super::{auditor, invalid, is_on, outsiders, relatives, trust};
 use crate::access::directory::Directory;
 use crate::access::evaluator::{Evaluator, Sight};
 use crate::access::level::Level;
 use crate::access::subject::label_of;
 use crate::paging::Position;
-use crate::permissions::{SIMULATE, may_evaluate};
+use crate::permissions::{SIMULATE, may_evaluate, may_in_account};
 use crate::question::text_list;
 
 /// The pairs of a principal and a resource on one page, unless a prefix has more resources.
@@ -41,10 +41,13 @@ pub(crate) struct ListEffectiveAccess;
 struct Page<'p> {
     iam: &'p Iam<'p>,
     owner: Option<&'p Owner<'p>>,
+    is_auditor: bool,
     evaluator: Evaluator<'p>,
     marker: Option<&'p Marker>,
     pairs_max: usize,
     rows: Vec<EffectiveAccess>,
+    /// The permissions from `allow` that give nothing now, and take effect when a restriction ends.
+    blocked: Vec<EffectiveAccess>,
     notes: BTreeSet<String>,
     /// Read when the first role has access.
     directory: Option<Directory>,
@@ -62,19 +65,28 @@ impl Operation for ListEffectiveAccess {
     type Input = ListEffectiveAccessRequest;
     type Output = ListEffectiveAccessResponse;
 
-    fn targets(_: &ListEffectiveAccessRequest) -> Vec<Target<'_>> {
-        vec![Target::rule(owner::require_administrator_or_owner)]
+    fn targets(input: &ListEffectiveAccessRequest) -> Vec<Target<'_>> {
+        vec![Target::rule(|call| {
+            match acts_as_auditor(&Iam::new(call)?, input)? {
+                true => Ok(()),
+                false => owner::require_administrator_or_owner(call),
+            }
+        })]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<ListEffectiveAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let mut iam = Iam::new(call)?;
-        if input.principal.is_some() {
+        let is_auditor = acts_as_auditor(&iam, input)?;
+        if input.principal.is_some() && !is_auditor {
             iam.require_call()?;
         }
-        let owner = Owner::choose(&mut iam, |iam| {
-            Ok(input.principal.is_some() || holder::may_list(iam, HolderType::User)?)
-        })?;
+        let owner = match is_auditor {
+            true => None,
+            false => Owner::choose(&mut iam, |iam| {
+                Ok(input.principal.is_some() || holder::may_list(iam, HolderType::User)?)
+            })?,
+        };
         let limit = input.limit.and_then(|limit| usize::try_from(limit.0).ok());
         let is_prefix_only = is_on(input.is_prefix_only);
         let reference = input.resource.as_ref();
@@ -84,10 +96,12 @@ impl Operation for ListEffectiveAccess {
         let mut page = Page {
             iam: &iam,
             owner: owner.as_ref(),
+            is_auditor,
             evaluator: Evaluator::new(call, Sight::All)?,
             marker: input.marker.as_ref(),
             pairs_max: limit.unwrap_or(PAIRS_PER_PAGE),
             rows: Vec::new(),
+            blocked: Vec::new(),
             notes: BTreeSet::new(),
             directory: None,
         };
@@ -104,6 +118,7 @@ impl Operation for ListEffectiveAccess {
                 } else if owner.is_some() {
                     owner::find(&iam, owner.as_ref(), reference).await?;
                 }
+                page.retain_readable(&mut scope.assets).await?;
                 let resources = scope.assets.iter().map(|asset| &asset.resource);
                 arns.extend(resources.map(|resource| resource.arn().to_owned()));
                 page.add_resources(&scope).await?
@@ -116,6 +131,7 @@ impl Operation for ListEffectiveAccess {
         };
         Ok(ListEffectiveAccessResponse {
             access: EffectiveAccessList(page.rows),
+            blocked: (!page.blocked.is_empty()).then_some(EffectiveAccessList(page.blocked)),
             resource_arns: text_list(arns),
             is_owner: owner.as_ref().map(|_| Switch(true)),
             notes: text_list(page.notes),
@@ -124,7 +140,39 @@ impl Operation for ListEffectiveAccess {
     }
 }
 
+/// An auditor who owns the resource acts as its owner, which shows what it can remove.
+fn acts_as_auditor(iam: &Iam<'_>, input: &ListEffectiveAccessRequest) -> Result<bool, Failure> {
+    let Some(reference) = &input.resource else {
+        return auditor::applies(iam, AssetType::Key);
+    };
+    if !auditor::applies(iam, reference.kind)? {
+        return Ok(false);
+    }
+    let (call, kind) = (iam.call, reference.kind);
+    let scope = Scope::named(call, kind, reference.name.as_str())?;
+    let share = Right::find(kind, Some(PermissionLevel::Share))?;
+    let given = Given::to(call, &call.caller)?;
+    Ok(!given.iter().any(|own| own.backs(share, &scope.pattern)))
+}
+
 impl Page<'_> {
+    async fn retain_readable(&mut self, assets: &mut Vec<Asset>) -> Result<(), Failure> {
+        if self.is_auditor {
+            let note = auditor::retain_readable(self.iam, assets).await?;
+            self.notes.extend(note);
+        }
+        Ok(())
+    }
+
+    /// Notes the sessions that may remain, which only the audit log shows.
+    async fn note_sessions(&mut self, about: About<'_>) -> Result<(), Failure> {
+        let call = self.iam.call;
+        if !self.is_auditor || may_in_account(call, "cloudtrail:LookupEvents")? {
+            self.notes.extend(remaining::notes(call, about).await?);
+        }
+        Ok(())
+    }
+
     async fn add_principal(&mut self, name: &str) -> Result<Option<Marker>, Failure> {
         let (iam, call) = (self.iam, self.iam.call);
         let holder = Holder::find(iam, HolderType::ALL, name).await?;
@@ -137,8 +185,8 @@ impl Page<'_> {
         };
         if self.marker.is_none() {
             self.notes.extend(actor.unknown_actions()?);
-            let about = About::Principal(&holder.entity().id);
-            self.notes.extend(remaining::notes(call, about).await?);
+            self.note_sessions(About::Principal(&holder.entity().id))
+                .await?;
             self.notes.insert(format!(
                 "The list covers only this account's resources in {}. Pass --region for another Region.",
                 call.region
@@ -164,10 +212,11 @@ impl Page<'_> {
             ));
             return Ok(position.next(call, None));
         }
-        let listed = scan::page(position.after.clone(), self.pairs_max, |after, limit| {
+        let mut listed = scan::page(position.after.clone(), self.pairs_max, |after, limit| {
             Asset::list(call, kind, "*", after, limit)
         })
         .await?;
+        self.retain_readable(&mut listed.records).await?;
         self.add(&actor, &listed.records).await?;
         Ok(position.next(call, listed.next.as_ref()))
     }
@@ -228,8 +277,7 @@ impl Page<'_> {
             }
         }
         if !roles.is_empty() {
-            let about = About::Roles(&roles);
-            self.notes.extend(remaining::notes(call, about).await?);
+            self.note_sessions(About::Roles(&roles)).await?;
         }
         Ok(position.next(call, listed.next.as_ref()))
     }
@@ -315,14 +363,62 @@ impl Page<'_> {
             }
         }
         parts.retain(|part| !part.actions.is_empty());
-        if !parts.is_empty() {
-            let given = Given::to(self.iam.call, &actor.caller)?;
-            for part in parts {
-                aside().await;
+        let call = self.iam.call;
+        let is_relevant = |text: &str| assets.iter().any(|asset| asset.may_be_in(text));
+        if parts.is_empty() && Given::in_documents_of(call, &actor.caller, is_relevant)?.is_empty()
+        {
+            return Ok(());
+        }
+        let given = Given::to(call, &actor.caller)?;
+        let mut parts = parts.into_iter().peekable();
+        for asset in assets {
+            aside().await;
+            // The parts are in the order of their resources.
+            let next = || parts.next_if(|part| std::ptr::eq(part.asset, asset));
+            let own = Vec::from_iter(std::iter::from_fn(next));
+            for held in given.iter().filter(|held| is_on_asset(held, asset)) {
+                if !own.iter().any(|part| gives_any(held, &part.actions)) {
+                    self.add_blocked(actor, asset, held, &given)?;
+                }
+            }
+            for part in own {
                 self.rows
                     .push(part.row(self.iam, self.owner, actor, &given)?);
             }
         }
+        Ok(())
+    }
+
+    /// Adds a row for `held`, one of the permissions that `actor` was `given`, with what blocks it.
+    fn add_blocked(
+        &mut self,
+        actor: &Actor<'_>,
+        asset: &Asset,
+        held: &Given,
+        given: &[Given],
+    ) -> Result<(), Failure> {
+        let right = held.permission.right;
+        let Some(&action) = right.main.iter().find(|action| asset.is_meant_for(action)) else {
+            return Ok(());
+        };
+        let answer = actor.explain(&mut self.evaluator, Level::Never, action, &asset.resource)?;
+        let cause = match answer.level {
+            Level::Never => answer.reason.as_str(),
+            _ => "its KMS key cannot be used",
+        };
+        let source = source(self.iam, self.owner, held, given)?;
+        self.blocked.push(EffectiveAccess {
+            principal: actor.label.as_str().into(),
+            principal_id: actor.caller.unique_id().into(),
+            kind: asset.kind,
+            name: asset.name.as_str().into(),
+            arn: asset.resource.arn().into(),
+            level: right.level,
+            actions: TextList::default(),
+            reason: format!("blocked now: {cause}").into(),
+            permissions: Some(HeldPermissionList(vec![source])),
+            role: None,
+        });
         Ok(())
     }
 
@@ -385,27 +481,14 @@ impl<'p> Part<'p> {
         let mut sources = Vec::new();
         for held in given {
             let own = held.permission.right;
-            if matches_pattern(&held.permission.pattern, asset.resource.arn())
-                && own.actions().any(|action| actions.contains(&action))
-            {
+            if is_on_asset(held, asset) && gives_any(held, &actions) {
                 // The level `write` deletes nothing.
                 if (right.level, own.level) == (PermissionLevel::Write, PermissionLevel::Delete)
                     && !reason.starts_with("also delete")
                 {
                     reason = format!("also delete: {reason}");
                 }
-                let is_removable = match owner {
-                    Some(owner) => {
-                        iam.may_show(&held.permission.pattern)
-                            && !held.is_needed_to_share(given)
-                            && owner.may_remove(held)?
-                    }
-                    None => held.is_removable(iam)?,
-                };
-                sources.push(HeldPermission {
-                    is_removable: Some(Switch(is_removable)),
-                    ..held.describe(iam.call)?
-                });
+                sources.push(source(iam, owner, held, given)?);
             }
         }
         Ok(EffectiveAccess {
@@ -421,4 +504,34 @@ impl<'p> Part<'p> {
             role: None,
         })
     }
+}
+
+fn is_on_asset(held: &Given, asset: &Asset) -> bool {
+    matches_pattern(&held.permission.pattern, asset.resource.arn())
+}
+
+fn gives_any(held: &Given, actions: &[&str]) -> bool {
+    let mut own = held.permission.right.actions();
+    own.any(|action| actions.contains(&action))
+}
+
+/// Describes `held`, one of the permissions that somebody was `given`, and whether the caller can remove it.
+fn source(
+    iam: &Iam<'_>,
+    owner: Option<&Owner<'_>>,
+    held: &Given,
+    given: &[Given],
+) -> Result<HeldPermission, Failure> {
+    let is_removable = match owner {
+        Some(owner) => {
+            iam.may_show(&held.permission.pattern)
+                && !held.is_needed_to_share(given)
+                && owner.may_remove(held)?
+        }
+        None => held.is_removable(iam)?,
+    };
+    Ok(HeldPermission {
+        is_removable: Some(Switch(is_removable)),
+        ..held.describe(iam.call)?
+    })
 }

@@ -23,6 +23,15 @@ pub(super) struct Given {
 
 impl Given {
     pub(super) fn to(call: &Call<'_>, caller: &Caller) -> Result<Vec<Self>, Failure> {
+        Self::in_documents_of(call, caller, |_| true)
+    }
+
+    /// As [`Self::to`], but parses only the policies whose text `is_relevant`.
+    pub(super) fn in_documents_of(
+        call: &Call<'_>,
+        caller: &Caller,
+        is_relevant: impl Fn(&str) -> bool,
+    ) -> Result<Vec<Self>, Failure> {
         let mut all = Vec::new();
         for document in documents_of(&call.core.records, caller)?.identity {
             let holder = match &document.holder {
@@ -32,7 +41,9 @@ impl Given {
                 Holder::Session | Holder::Root => continue,
             };
             match &document.name {
-                PolicyName::Inline(name) if name.eq_ignore_ascii_case(ACCESS_POLICY) => {
+                PolicyName::Inline(name)
+                    if name.eq_ignore_ascii_case(ACCESS_POLICY) && is_relevant(&document.text) =>
+                {
                     all.extend(Self::in_document(call, &holder, &document.text));
                 }
                 _ => {}

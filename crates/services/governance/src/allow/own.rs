@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
     ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, HeldPermission,
-    HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker, Switch,
+    HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker,
+    PlannedDeletion, PlannedDeletionList, Switch,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Requester, ResourceRef, Target};
 use strongroom_core::call::Call;
@@ -20,11 +21,11 @@ use strongroom_service_secretsmanager::names_with_prefix;
 use strongroom_service_ssm::index::NameIndex;
 use strongroom_service_ssm::name::relative;
 
-use super::assets::Scope;
+use super::assets::{Asset, Scope};
 use super::given::Given;
-use super::holder;
 use super::iam::Iam;
 use super::rights::{Right, list_action};
+use super::{auditor, holder, is_on};
 use crate::access::evaluator::{Evaluator, Sight};
 use crate::access::level::Level;
 use crate::access::subject::Subject;
@@ -39,7 +40,7 @@ const NAMES_PER_PAGE: usize = 100;
 const LIST_ALARMS: &str = "cloudwatch:DescribeAlarms";
 const READ_STATUS: &str = "strongroom:DescribeClusterStatus";
 /// The actions on the whole account with which a client begins to explore it.
-const ACCOUNT_ACTIONS: [&str; 23] = [
+const ACCOUNT_ACTIONS: [&str; 24] = [
     "acm-pca:ListCertificateAuthorities",
     "acm:ListCertificates",
     "cloudhsm:DescribeClusters",
@@ -63,6 +64,7 @@ const ACCOUNT_ACTIONS: [&str; 23] = [
     "strongroom:ListEffectiveAccess",
     "strongroom:ListPrincipals",
     "strongroom:RevokeAccess",
+    "sts:DecodeAuthorizationMessage",
 ];
 
 pub(crate) struct DescribeOwnAccess;
@@ -127,25 +129,32 @@ impl Operation for ListOwnNames {
         let rights = rights_on_prefix(call, kind, prefix)?;
         // The marker is the last name that was returned, so it reveals no other.
         let mut after = input.marker.as_ref().map_or("", Marker::as_str).to_owned();
-        let mut names = Vec::new();
+        let includes_deleted = is_on(input.includes_planned_deletion);
+        let (mut names, mut deletions) = (Vec::new(), Vec::new());
         while names.len() < NAMES_PER_PAGE {
-            let candidates = names_after(call, kind, prefix, &after).await?;
+            let candidates = names_after(call, kind, (prefix, &after), includes_deleted).await?;
             let Some(last) = candidates.last() else {
                 break;
             };
             after.clone_from(last);
             for name in candidates {
                 aside().await;
-                if is_usable(call, &Scope::named(call, kind, &name)?, &rights)? {
+                let scope = Scope::named(call, kind, &name)?;
+                if names.len() < NAMES_PER_PAGE && is_usable(call, &scope, &rights)? {
+                    let date = scope.assets.first().and_then(Asset::deletion_date);
+                    deletions.extend(date.map(|deletion_date| PlannedDeletion {
+                        name: name.as_str().into(),
+                        deletion_date,
+                    }));
                     names.push(name);
                 }
             }
         }
-        names.truncate(NAMES_PER_PAGE);
         let last = names.get(NAMES_PER_PAGE - 1);
         Ok(ListOwnNamesResponse {
             next_marker: last.map(|name| name.as_str().into()),
             names: text_list(names),
+            planned_deletions: includes_deleted.then_some(PlannedDeletionList(deletions)),
         })
     }
 }
@@ -179,6 +188,7 @@ fn in_effect(call: &Call<'_>, given: &Given) -> Result<Option<HeldPermission>, F
     {
         held.name = alias.into();
     }
+    held.deletion_date = scope.assets.first().and_then(Asset::deletion_date);
     Ok(Some(held))
 }
 
@@ -227,7 +237,7 @@ async fn has_whole_folder(
     }
     let mut after = String::new();
     loop {
-        let names = names_after(call, kind, folder, &after).await?;
+        let names = names_after(call, kind, (folder, &after), false).await?;
         let Some(last) = names.last() else {
             return Ok(true);
         };
@@ -244,13 +254,20 @@ async fn has_whole_folder(
 async fn names_after(
     call: &Call<'_>,
     kind: AssetType,
-    prefix: &str,
-    after: &str,
+    (prefix, after): (&str, &str),
+    includes_deleted: bool,
 ) -> Result<Vec<String>, Failure> {
     let (records, stem) = (&call.core.records, prefix.trim_end_matches('*'));
     let place = (call.caller.account, call.region.clone());
     if kind == AssetType::Secret {
-        return names_with_prefix(records, &place, (stem, after), NAMES_PER_PAGE).await;
+        return names_with_prefix(
+            records,
+            &place,
+            (stem, after),
+            includes_deleted,
+            NAMES_PER_PAGE,
+        )
+        .await;
     }
     let index = records.view::<NameIndex>(&place).await?;
     let paths = index.with_prefix(relative(stem), relative(after), NAMES_PER_PAGE);
@@ -345,11 +362,13 @@ fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
         call.caller.is_user_session()
             && (action.starts_with("iam:") || action.starts_with("strongroom:"))
     };
-    let mut denied = Vec::new();
+    let (iam, mut denied) = (Iam::new(call)?, Vec::new());
     for action in ACCOUNT_ACTIONS {
         let is_withheld =
             is_unserved(action) || (action == READ_STATUS && !is_account_listed(call));
-        if is_withheld || !may_in_account(call, action)? || !can_write_policies(call, action)? {
+        let is_allowed = may_in_account(call, action)?
+            || action == auditor::REVIEW && auditor::applies(&iam, AssetType::Key)?;
+        if is_withheld || !is_allowed || !can_write_policies(call, action)? {
             denied.push(action.to_owned());
         }
     }
@@ -361,7 +380,6 @@ fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
     if !may(call, LIST_ALARMS, &ResourceRef::Own(&alarms, &[]))? {
         denied.push(LIST_ALARMS.to_owned());
     }
-    let iam = Iam::new(call)?;
     for kind in HolderType::ALL {
         let action = holder::list_action(*kind);
         if is_unserved(&action) || !holder::may_list(&iam, *kind)? {

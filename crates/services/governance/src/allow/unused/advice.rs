@@ -16,8 +16,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_aws::strongroom::{
-    AssetType, HeldPermission, PermissionLevel, TextList, UnusedPermission, WrittenStatement,
-    is_use, kind_and_name,
+    AccessNarrowing, AssetList, AssetReference, AssetType, HeldPermission, PermissionLevel, Switch,
+    TextList, UnusedPermission, WrittenStatement, is_use, kind_and_name,
 };
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
@@ -252,6 +252,8 @@ impl Entry {
             permission: self.name.as_str().into(),
             finding: finding.into(),
             commands: text_list(commands),
+            is_used: (self.is_listed || !self.actions.is_empty()).then_some(Switch(true)),
+            narrowing: None,
         };
         let unused = |finding: &str| Ok(Verdict::Unused(row(finding, Vec::new())));
         if let Some(reason) = &self.exemption {
@@ -276,7 +278,10 @@ impl Entry {
                 }
                 _ if is_narrowest => {}
                 Some(line) if held.shared_by.is_none() && self.lasts() => {
-                    return Ok(Verdict::Unused(row(&partly, vec![line])));
+                    return Ok(Verdict::Unused(UnusedPermission {
+                        narrowing: Some(narrowing(right, held, &needed)),
+                        ..row(&partly, vec![line])
+                    }));
                 }
                 // An administrator's replacement would neither end nor leave with the owner.
                 _ => {
@@ -440,7 +445,30 @@ pub(super) fn withheld(row: UnusedPermission, reason: &str) -> UnusedPermission 
     UnusedPermission {
         finding: reason.into(),
         commands: TextList::default(),
+        narrowing: None,
         ..row
+    }
+}
+
+/// Returns the input of RevokeAccess that does what the command for the `narrower` permissions does.
+fn narrowing(
+    right: &Right,
+    held: &HeldPermission,
+    narrower: &[Replacement<'_>],
+) -> AccessNarrowing {
+    let reference = |right: &Right, name: &str| AssetReference {
+        kind: right.kind,
+        name: match right.kind {
+            // An alias can move to another key.
+            AssetType::Key => held.pattern.as_str().into(),
+            AssetType::Secret | AssetType::Parameter => name.into(),
+        },
+        level: Some(right.level),
+    };
+    let parts = narrower.iter().map(|&(right, name)| reference(right, name));
+    AccessNarrowing {
+        wide: reference(right, held.name.as_str()),
+        parts: AssetList(parts.collect()),
     }
 }
 

@@ -168,7 +168,8 @@ impl Ages {
             if !is_needed {
                 return Ok(false);
             }
-            let page = iam_changes(call, &OPERATIONS, period, self.position.as_deref()).await?;
+            let page =
+                iam_changes(call, &OPERATIONS, &[], period, self.position.as_deref()).await?;
             if page.has_gap {
                 // Before the period, it only keeps the versions behind it from proving an age.
                 for age in self.all.iter_mut().filter(|_| !self.is_before_period) {
