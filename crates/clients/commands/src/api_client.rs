@@ -3,6 +3,7 @@
 
 mod advice;
 mod data_keys;
+mod denial;
 mod own_names;
 
 use std::net::IpAddr;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Uri;
 use serde_json::{Value, json};
+use strongroom_aws::strongroom::ExplainOwnDenialRequest;
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Instant, percent};
 use strongroom_http_client::{
@@ -256,6 +258,8 @@ pub struct ApiClient {
     client: KmsClient,
     runtime: Runtime,
     last_call: Instant,
+    /// The question that explains the refusal of the last call.
+    last_question: Option<ExplainOwnDenialRequest>,
     /// From when, and for how long, a call is repeated while the server is away.
     patience: Option<(Instant, Duration)>,
     has_named_server: bool,
@@ -278,6 +282,7 @@ impl ApiClient {
                 .enable_all()
                 .build()?,
             last_call: Env::system().clock.monotonic(),
+            last_question: None,
             patience: None,
             has_named_server: false,
         };
@@ -425,6 +430,7 @@ impl ApiClient {
     }
 
     fn call_query(&mut self, action: &str, form: &str) -> Result<String, BoxError> {
+        self.last_question = None;
         let output = self
             .runtime
             .block_on(self.client.call(action, form.as_bytes()))
@@ -515,6 +521,7 @@ impl ApiClient {
 
     fn send(&mut self, operation: &str, input: &Value) -> Result<Bytes, RequestError> {
         let clock = Env::system().clock;
+        self.last_question = denial::question(self.settings.service, operation, input);
         let output = loop {
             match self.send_once(operation, input) {
                 Err(error)
@@ -580,7 +587,7 @@ impl ApiClient {
 
     /// Adds advice to an error of [`ApiClient::try_call`].
     pub fn explained(&self, error: &RequestError, asked: &Asked<'_>) -> BoxError {
-        advice::explained(error, asked, &self.settings, &self.client).into()
+        advice::explained(error, asked, self).into()
     }
 }
 

@@ -9,9 +9,9 @@ use strongroom_credentials::remedies::{
 };
 use strongroom_credentials::settings::Settings;
 use strongroom_credentials::variables::without_login;
-use strongroom_http_client::{KmsClient, RequestError, TlsFault, Unreachable};
+use strongroom_http_client::{RequestError, TlsFault, Unreachable};
 
-use super::region_of;
+use super::{ApiClient, region_of};
 use crate::shell::quoted;
 use crate::table::printable;
 
@@ -46,14 +46,11 @@ impl<'a> Asked<'a> {
     }
 }
 
-/// The error, and in a line of its own what to do next, where that is known.
-pub(super) fn explained(
-    error: &RequestError,
-    asked: &Asked<'_>,
-    settings: &Settings,
-    client: &KmsClient,
-) -> String {
+/// The error, and in lines of their own the cause of a denial and what to do next, where those are known.
+pub(super) fn explained(error: &RequestError, asked: &Asked<'_>, api_client: &ApiClient) -> String {
+    let (settings, client) = (&api_client.settings, &api_client.client);
     let region = client.region();
+    let mut cause = None;
     let (text, next) = match error {
         RequestError::Unreachable(error) => unreachable(error, settings, region),
         RequestError::Credentials => (error.to_string(), None),
@@ -77,18 +74,18 @@ pub(super) fn explained(
         RequestError::Refused { code, .. }
             if code.starts_with("AccessDenied") && !settings.is_aws() =>
         {
+            cause = api_client.explain_denial(error);
             (error.to_string(), client.request_id().map(explain_request))
         }
         RequestError::Refused { code, message } => {
-            let next = after_refusal(code, message, asked, settings, region);
+            let next = api_client
+                .explain_denial(error)
+                .or_else(|| after_refusal(code, message, asked, settings, region));
             (error.to_string(), next)
         }
     };
-    let text = printable(&text);
-    match next {
-        Some(next) => format!("{text}\n  {}", printable(&next)),
-        None => text,
-    }
+    let lines = [text].into_iter().chain(cause).chain(next);
+    Vec::from_iter(lines.map(|line| printable(&line))).join("\n  ")
 }
 
 fn unreachable(
@@ -162,6 +159,13 @@ fn after_handshake(fault: Option<&TlsFault>, settings: &Settings) -> String {
     }
 }
 
+fn sign_in_again(settings: &Settings) -> &'static str {
+    match settings.source.as_str() {
+        "login" => "sign in again: strongroom login",
+        _ => "sign in again, or unset AWS_SESSION_TOKEN if it is left over from another session",
+    }
+}
+
 fn after_unknown_key(settings: &Settings) -> String {
     if settings.endpoint.is_none() {
         return NO_ENDPOINT.to_owned();
@@ -169,9 +173,14 @@ fn after_unknown_key(settings: &Settings) -> String {
     let Some(key) = &settings.access_key else {
         return "the server refuses its own session; check that the endpoint leads to one server or cluster".to_owned();
     };
-    let next = if key.session_token.is_some() {
-        "unset AWS_SESSION_TOKEN if it is left over from another session"
-    } else if key.access_key_id == "test" {
+    if key.session_token.is_some() {
+        return format!(
+            "this server does not accept the credentials: the session has ended, or is that of \
+             another server; {}",
+            sign_in_again(settings)
+        );
+    }
+    let next = if key.access_key_id == "test" {
         if is_client_only() {
             return "only a development server accepts test/test; ask your administrator for a settings file".to_owned();
         }
@@ -204,6 +213,10 @@ fn after_refusal(
             Some("specify the key usage, such as --usage SIGN_VERIFY".to_owned())
         }
         "UnrecognizedClientException" | "InvalidClientTokenId" => Some(after_unknown_key(settings)),
+        "ExpiredTokenException" | "ExpiredToken" => Some(format!(
+            "the session has expired; {}",
+            sign_in_again(settings)
+        )),
         "InvalidSignatureException" | "SignatureDoesNotMatch" if is_about_time(message) => {
             Some(CHECK_CLOCKS.to_owned())
         }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::strongroom::{
-    AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, ListOwnNamesRequest,
-    ListOwnNamesResponse,
+    AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, ExplainOwnDenialRequest,
+    ListOwnNamesRequest, ListOwnNamesResponse,
 };
 use strongroom_http_client::{RequestError, Service};
 
-use super::{ApiClient, Asked, unexpected};
+use super::{ApiClient, Asked, connect, unexpected};
 use crate::{BoxError, output};
 
 /// The result of a list.
@@ -87,18 +87,24 @@ impl ApiClient {
         kind: AssetType,
         start: &str,
     ) -> Result<Listing, BoxError> {
-        let (failure, service) = (
-            self.explained(error, &Asked::of(operation)),
-            self.settings.service,
-        );
+        let (asked, service) = (Asked::of(operation), self.settings.service);
         let is_denial =
             matches!(error, RequestError::Refused { code, .. } if code.starts_with("AccessDenied"));
-        if !is_denial || self.switch_to(Service::STRONGROOM).is_err() {
-            return Err(failure);
+        if !is_denial || self.settings.endpoint.is_none() {
+            return Err(self.explained(error, &asked));
         }
+        // The denied client keeps the ID of its request for the advice.
+        self.settings.service = Service::STRONGROOM;
+        let own = connect(&self.settings, self.client.region())?;
+        let denied = std::mem::replace(&mut self.client, own);
         let listing = self.own_names(kind, start);
-        self.use_service(service)?;
-        listing?.ok_or(failure)
+        (self.client, self.settings.service) = (denied, service);
+        self.last_question = start.ends_with('/').then(|| ExplainOwnDenialRequest {
+            kind,
+            name: format!("{start}*").into(),
+            action: format!("{}:{operation}", service.signing_name).into(),
+        });
+        listing?.ok_or_else(|| self.explained(error, &asked))
     }
 
     fn own_names(&mut self, kind: AssetType, start: &str) -> Result<Option<Listing>, BoxError> {
@@ -139,6 +145,7 @@ impl ApiClient {
             ListOwnNamesRequest {
                 kind,
                 prefix: prefix.into(),
+                includes_planned_deletion: None,
                 marker: None,
             },
             Vec::new(),

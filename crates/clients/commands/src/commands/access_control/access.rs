@@ -54,6 +54,8 @@ pub struct Arguments {
 struct Report {
     /// By the ID of the principal and the ARN of the resource, each with its last use.
     rows: BTreeMap<(String, String), Vec<Row>>,
+    /// The permissions that give nothing now.
+    blocked: Vec<EffectiveAccess>,
     /// The resources that the question is about, unless it is about a principal.
     arns: BTreeSet<String>,
     /// The last use of each of those by each principal that has no row for it.
@@ -126,6 +128,8 @@ impl Report {
         self.notes.extend(texts(&page.notes).map(str::to_owned));
         self.arns
             .extend(texts(&page.resource_arns).map(str::to_owned));
+        self.blocked
+            .extend(page.blocked.into_iter().flat_map(|list| list.0));
         for access in page.access.0 {
             let key = [&access.principal_id, &access.arn].map(|text| text.as_str().to_owned());
             let row = Row {
@@ -277,8 +281,10 @@ impl Report {
         let of_roles = self.role_uses.iter().map(|([person, role, arn], time)| {
             json!({"Person": person, "Principal": role, "Arn": arn, "LastUse": iso8601(*time)})
         });
+        let blocked: Result<Vec<_>, _> = self.blocked.iter().map(to_json).collect();
         Ok(json!({
             "Access": rows,
+            "Blocked": blocked?,
             "OtherUses": Vec::from_iter(others),
             "RoleUses": Vec::from_iter(of_roles),
             "Notes": self.notes,
@@ -287,19 +293,28 @@ impl Report {
 
     fn print(&self) -> Result<(), BoxError> {
         let no_use = if self.has_uses { "-" } else { "unknown" };
-        let rows = Vec::from_iter(self.sorted().into_iter().map(|Row { access, last_use }| {
+        let cells = |access: &EffectiveAccess, last_use: String| {
             [
                 access.principal.as_str().to_owned(),
                 format!("{} {}", access.kind.as_str(), access.name.as_str()),
                 access.level.as_str().to_owned(),
-                match (last_use, &access.role) {
-                    (Some(time), _) => iso8601(*time),
-                    (None, Some(_)) => "see the role".to_owned(),
-                    (None, None) => no_use.to_owned(),
-                },
+                last_use,
                 reason(access),
             ]
+        };
+        let mut rows = Vec::from_iter(self.sorted().into_iter().map(|Row { access, last_use }| {
+            let last_use = match (last_use, &access.role) {
+                (Some(time), _) => iso8601(*time),
+                (None, Some(_)) => "see the role".to_owned(),
+                (None, None) => no_use.to_owned(),
+            };
+            cells(access, last_use)
         }));
+        rows.extend(
+            self.blocked
+                .iter()
+                .map(|access| cells(access, String::new())),
+        );
         output::print(&table(
             [
                 "WHO",
