@@ -88,6 +88,36 @@ interface HeldPermission {
   SharedBy?: string;
   /** Whether the caller may revoke it. Only ListEffectiveAccess has it. */
   Removable?: boolean;
+  /** The end of the recovery window of a deleted secret. Only DescribeOwnAccess has it. */
+  DeletionDate?: number;
+}
+
+/** The input of ExplainOwnDenial. */
+interface OwnDenial {
+  Type: AssetType;
+  Name: string;
+  Action: string;
+}
+
+interface AssetReference {
+  Type: AssetType;
+  Name: string;
+  Level: string;
+}
+
+/** Replaces a permission with some of its parts. */
+interface AccessNarrowing {
+  From: AssetReference;
+  To: AssetReference[];
+}
+
+interface UnusedPermission {
+  Principal: string;
+  Permission: string;
+  Finding: string;
+  /** Whether the period has a call that it allowed. */
+  Used?: boolean;
+  Narrowing?: AccessNarrowing;
 }
 
 interface OwnAccess {
@@ -391,6 +421,8 @@ interface Secret {
   LastRotatedDate?: number;
   NextRotationDate?: number;
   DeletedDate?: number;
+  /** The end of the recovery window. */
+  DeletionDate?: number;
   Tags?: Tag[];
 }
 
@@ -763,6 +795,7 @@ interface Responses {
   "strongroom:DescribeOwnAccess": OwnAccess;
   "strongroom:ExplainAccess": Explanation;
   "strongroom:ExplainDenial": { EventName: string; Message?: string; Denial?: RecordedDenial };
+  "strongroom:ExplainOwnDenial": { Explanation: string; OtherRegions: string[] };
   "strongroom:GetKeyReport": {
     Content?: string;
     Findings?: ReportFinding[];
@@ -776,6 +809,8 @@ interface Responses {
   "strongroom:ListApprovalRequests": { Requests: ApprovalRequest[] };
   "strongroom:ListEffectiveAccess": {
     Access: EffectiveAccess[];
+    /** The permissions that give nothing now. Their rows have no actions. */
+    Blocked?: EffectiveAccess[];
     ResourceArns: string[];
     /** Whether the caller was answered as an owner. */
     Owner?: boolean;
@@ -786,15 +821,15 @@ interface Responses {
   "strongroom:ListIdentityProviders": { Providers: IdentityProvider[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "strongroom:ListKeyDependents": KeyDependents;
-  "strongroom:ListOwnNames": { Names: string[] };
+  "strongroom:ListOwnNames": { Names: string[]; PlannedDeletions?: { Name: string; DeletionDate: number }[] };
   "strongroom:ListPrincipals": { Principals: PrincipalSummary[]; NamesOnly?: boolean };
   "strongroom:ListResourceUses": Responses["strongroom:SearchEvents"];
   "strongroom:ListUnusedAccess": {
     RecordCount: number;
     Warnings: string[];
     NotReviewed: string[];
-    Findings: { Principal: string; Permission: string; Finding: string; Commands: string[] }[];
-    Undetermined: { Principal: string; Permission: string; Finding: string }[];
+    Findings: UnusedPermission[];
+    Undetermined: UnusedPermission[];
     NextMarker?: string;
   };
   "strongroom:RemovePrincipal": { Holdings: string[]; Orphaned?: HeldPermission[]; Notes: string[] };

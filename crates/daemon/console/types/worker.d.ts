@@ -58,6 +58,9 @@ interface ErrorDetails {
   status?: number;
   operation?: string;
   requestId?: string;
+  /** The Region of the call, and the question that would explain its denial. The tab adds both. */
+  region?: string;
+  question?: OwnDenial;
   /** The input of sts:DecodeAuthorizationMessage. */
   encodedMessage?: string;
   /** The browser's clock minus the server's. */

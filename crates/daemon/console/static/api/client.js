@@ -1,6 +1,7 @@
 // API calls. Only throttled reads are retried; a change is sent once.
 
 import { route } from "../app/router.js";
+import { denialQuestion } from "./denial.js";
 import { hasCode } from "./error.js";
 import { kindOf } from "./operations.js";
 import { request, session } from "./worker.js";
@@ -22,6 +23,7 @@ export async function call(operation, input = {}, region = route().region) {
     const result = await request({ type: "call", operation, input, region: signedFor }).catch((error) => {
       // A call that makes several changes can fail after one of them.
       if (error.details?.isUncopied) dispatchEvent(new Event("uncopied"));
+      if (error.details) Object.assign(error.details, { region, question: denialQuestion(operation, input) });
       throw error;
     });
     if (result?.isUncopied) dispatchEvent(new Event("uncopied"));

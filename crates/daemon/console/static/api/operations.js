@@ -164,6 +164,7 @@ export const OPERATIONS = {
   "strongroom:DescribeOwnAccess": "read",
   "strongroom:ExplainAccess": "read",
   "strongroom:ExplainDenial": "read",
+  "strongroom:ExplainOwnDenial": "read",
   "strongroom:GetKeyReport": "read",
   "strongroom:ListAccess": "read",
   "strongroom:ListApprovalRequests": "read",

@@ -12,11 +12,15 @@ import {
   isWrongMfaCode,
   isWrongMfaDevice,
 } from "../api/error.js";
-import { button } from "./buttons.js";
+import { may } from "../app/own-access.js";
+import { href, route } from "../app/router.js";
+import { button, linkButton } from "./buttons.js";
 import { codeBlock, muted, notice } from "./content.js";
 import { fill, h } from "./dom.js";
-import { count, indentJson } from "./format.js";
+import { count, dateTime, indentJson } from "./format.js";
 
+const UTC_TIME = /(\d{4}-\d\d-\d\dT[\d:]{8}Z)/;
+const ASK_ADMINISTRATOR = "Ask an administrator for the permission.";
 /** Titles and remedies by error code. @type {[RegExp, string, string?][]} */
 const CAUSES = [
   [
@@ -29,7 +33,7 @@ const CAUSES = [
     "The credentials are not valid for this call",
     "The access key is unknown or inactive, or the session token is wrong. Temporary credentials without MFA cannot call IAM.",
   ],
-  [/^ExpiredToken/, "The session or token has expired", "Try again with valid credentials."],
+  [/^ExpiredToken/, "The session or token has expired", "Sign in again."],
   [/^NetworkError/, "The server is unreachable", "Check your connection and that the server is running."],
   [
     /^ProviderUnreachable/,
@@ -85,20 +89,60 @@ export function problem(error, actions) {
   const buttons = [
     error instanceof InputError && error.action,
     actions,
-    encoded && button("Show reason", () => decode(encoded, reason)),
+    encoded && may("sts:DecodeAuthorizationMessage") && button("Show reason", () => decode(encoded, reason)),
   ].filter(Boolean);
+  const message = !hasCode(error, /^DuplicateRequest/) && (error instanceof Error ? error.message : String(error));
+  const cause = ownCause(error, remedy);
   const element = notice(
     isDenied(error) || isOutcomeUnknown(error) ? "warning" : "danger",
     title,
-    remedy,
-    !hasCode(error, /^DuplicateRequest/) && (error instanceof Error ? error.message : String(error)),
+    cause ?? remedy,
+    // The service's own words are then only for the administrator who is asked.
+    cause && isDenied(error) ? h("small", {}, message) : message,
     source && h("small", {}, source.filter(Boolean).join(" · ")),
     buttons.length > 0 && [h("div", { class: "actions" }, buttons), reason],
   );
   element.role = "alert";
-  element.classList.toggle("session-ended", hasCode(error, /^(ExpiredToken|UnrecognizedClient)/));
+  element.classList.toggle("session-ended", hasCode(error, /^(ExpiredToken|UnrecognizedClient|InvalidClientTokenId)/));
   return element;
 }
+
+/**
+ * Asks the server why the person cannot use a key, secret, parameter or folder. Returns undefined for other errors.
+ * @param {unknown} error
+ * @param {string} [remedy] Is shown if the server has no better one.
+ */
+function ownCause(error, remedy) {
+  if (!(error instanceof ApiError)) return undefined;
+  const { question, region } = error.details;
+  // KMS reports the key of another Region as missing.
+  const isMissing = hasCode(error, /^NotFoundException/);
+  if (!question || !(isMissing || (isDenied(error) && !needsApproval(error)))) return undefined;
+  const element = h("div", { class: "stack", "aria-busy": "true" }, h("i", { class: "placeholder" }));
+  call("strongroom:ExplainOwnDenial", question, region)
+    .then(
+      (answer) => (isMissing && answer.OtherRegions.length === 0 ? remedy : explanation(answer)),
+      () => remedy,
+    )
+    .then((content) => {
+      element.ariaBusy = null;
+      fill(element, content);
+    });
+  return element;
+}
+
+/** @param {Responses["strongroom:ExplainOwnDenial"]} answer */
+function explanation({ Explanation, OtherRegions }) {
+  const { path, query } = route();
+  const parts = Explanation.split(UTC_TIME).map((part) => (UTC_TIME.test(part) ? dateTime(part) : part));
+  const links = OtherRegions.map((other) =>
+    linkButton(`Open in ${other}`, href(path, Object.fromEntries(query), other)),
+  );
+  return [h("div", {}, parts), links.length > 0 && h("div", { class: "actions" }, links)];
+}
+
+/** @param {ApiError} error */
+const needsApproval = (error) => error.message.includes("needs approval");
 
 /**
  * Stands in for a single value that could not be read.
@@ -129,7 +173,11 @@ function describe(error) {
     ];
   }
   if (isWrongMfaDevice(error)) return ["The MFA device is not yours", "Check the MFA device ARN."];
-  if (isDenied(error)) return [error.message.includes("needs approval") ? "Approval is needed" : "Access denied"];
+  if (isDenied(error) && needsApproval(error)) return ["Approval is needed"];
+  // The other denials are rules of a service, whose messages have their own remedies.
+  if (isDenied(error)) {
+    return ["Access denied", error.message.includes(" not authorized ") ? ASK_ADMINISTRATOR : undefined];
+  }
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
   return [title ?? "The request failed", remedy];

@@ -130,18 +130,23 @@ export async function call({ operation, input, region }, owner) {
   const session = requireSession();
   if (owner !== session.source.owner) throw notSent();
   await renewRole(session, region);
+  const { credentials } = session.role ?? session.source;
   try {
-    return await send((session.role ?? session.source).credentials, region, operation, input);
+    return await send(credentials, region, operation, input);
   } catch (error) {
     if (session === active && hasCode(error, /^ExpiredToken/)) end("expired");
-    // IAM and the access explanations reject valid temporary credentials that lack MFA. IAM does so with another code,
-    // InvalidClientTokenId, so only the explanations need an exception.
-    const isRevoked =
-      hasCode(error, /^(UnrecognizedClient|InvalidAccessKeyId)/) && !operation.startsWith("strongroom:");
-    if (session === active && isRevoked) end("revoked");
+    // IAM and Strongroom's own API also reject valid temporary credentials that lack MFA, but STS does not.
+    const confirmed =
+      /^(iam|strongroom):/.test(operation) && isUnknown(error)
+        ? await send(credentials, region, "sts:GetCallerIdentity", {}).catch((refusal) => refusal)
+        : error;
+    if (session === active && isUnknown(confirmed)) end("revoked");
     throw error;
   }
 }
+
+/** @param {unknown} error */
+const isUnknown = (error) => hasCode(error, /^(UnrecognizedClient|InvalidAccessKeyId|InvalidClientTokenId)/);
 
 /**
  * A switched role lasts an hour, which a single sign-on can outlast.

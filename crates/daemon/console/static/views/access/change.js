@@ -22,6 +22,7 @@ import { secondsMax } from "./owner.js";
 import { LEVELS, giverName, isPrefix, permissionText, regionOf, untilText } from "./permission.js";
 
 /** @typedef {"strongroom:AllowAccess" | "strongroom:RevokeAccess"} Changing */
+/** @typedef {{ confirm: string, confirmed: string, doubted: string }} Texts */
 /**
  * @typedef {object} Asset
  * @property {AssetType} Type
@@ -32,7 +33,7 @@ import { LEVELS, giverName, isPrefix, permissionText, regionOf, untilText } from
  */
 
 const DURATIONS = [3600, 8 * 3600, ...[1, 7, 30, 90].map((days) => days * DAY_SECONDS)];
-/** @type {Record<Changing, { confirm: string, confirmed: string, doubted: string }>} */
+/** @type {Record<Changing, Texts>} */
 const TEXTS = {
   "strongroom:AllowAccess": {
     confirm: "Give access",
@@ -45,6 +46,12 @@ const TEXTS = {
     doubted: "The change is saved, but access may remain:",
   },
 };
+/** @type {Texts} */
+const NARROWING_TEXTS = {
+  confirm: "Narrow access",
+  confirmed: "The parts that are in use remain.",
+  doubted: "The change is saved, but needs attention:",
+};
 
 /** The button on the page of a resource. @param {Asset} asset */
 export function shareButton(asset) {
@@ -56,12 +63,34 @@ export function giveButton(principal) {
   return may("strongroom:AllowAccess") && button("Give access", () => give(principal));
 }
 
-/** @param {HeldPermission} permission It has a `Holder`. */
-export function removeButton(permission) {
+/**
+ * @param {HeldPermission} permission It has a `Holder`.
+ * @param {() => Child} [warning] Says what the removal would break.
+ */
+export function removeButton(permission, warning) {
   const owner = permission.SharedBy ? `, shared by ${giverName(permission)}` : "";
   const subject = `${permissionText(permission)} from ${permission.Holder}${elsewhere(permission)}${owner}`;
   const isOffered = permission.Removable ?? may("strongroom:RevokeAccess");
-  return isOffered && rowButton("Remove", subject, () => remove(permission));
+  return isOffered && rowButton("Remove", subject, () => remove(permission, warning?.()));
+}
+
+/**
+ * @param {HeldPermission} permission It has a `Holder`.
+ * @param {AccessNarrowing} Narrowing The parts of it that are in use.
+ */
+export function narrowButton(permission, Narrowing) {
+  const { Holder } = permission;
+  function narrow() {
+    const review = changeDialog({
+      operation: "strongroom:RevokeAccess",
+      title: `Narrow access of ${Holder}`,
+      content: note("The narrower permissions allow every call of the period. A restart or a recovery may need more."),
+      request: () => ({ Principal: Holder, Resources: [], Narrowing }),
+      texts: NARROWING_TEXTS,
+    });
+    review();
+  }
+  return may("strongroom:RevokeAccess") && rowButton("Narrow", `${permissionText(permission)} of ${Holder}`, narrow);
 }
 
 /** Names the Region of a permission, unless it is that of the page. @param {HeldPermission} permission */
@@ -143,13 +172,17 @@ function give(Principal) {
   });
 }
 
-/** @param {HeldPermission} permission */
-function remove(permission) {
+/**
+ * @param {HeldPermission} permission
+ * @param {Child} warning
+ */
+function remove(permission, warning) {
   const { Type, Name, Pattern, Level, SharedBy, Holder = "" } = permission;
   const review = changeDialog({
     operation: "strongroom:RevokeAccess",
     title: `Remove access of ${Holder}${elsewhere(permission)}`,
     content: [
+      warning,
       Holder.startsWith("group/") && notice("warning", undefined, "Every member of the group loses this permission."),
       isPrefix(permission) && notice("warning", undefined, `This permission covers every ${Type} in ${Name}.`),
     ],
@@ -173,9 +206,18 @@ function remove(permission) {
  * @param {() => object} options.request
  * @param {string} [options.region]
  * @param {() => void} [options.then]
+ * @param {Texts} [options.texts]
  * @returns {() => void} Shows the dry run.
  */
-function changeDialog({ operation, title, content, request, region = route().region, then = reload }) {
+function changeDialog({
+  operation,
+  title,
+  content,
+  request,
+  region = route().region,
+  then = reload,
+  texts = TEXTS[operation],
+}) {
   const [preview, submit] = [h("div", { class: "stack", role: "status", hidden: true }), submitButton("Review")];
   const shares = sharesChoice();
   const chosen = () => ({ ...request(), Shares: shares.value() });
@@ -188,7 +230,7 @@ function changeDialog({ operation, title, content, request, region = route().reg
     shares.show(draft?.Orphaned);
     preview.hidden = !draft;
     fill(preview, draft && describeDraft(draft));
-    fill(submit, draft ? TEXTS[operation].confirm : "Review");
+    fill(submit, draft ? texts.confirm : "Review");
   }
 
   async function send() {
@@ -202,7 +244,7 @@ function changeDialog({ operation, title, content, request, region = route().reg
     const change = await call(operation, chosen(), region);
     dialog.close();
     then();
-    showOutcome(operation, change);
+    showOutcome(texts, change);
   }
 
   /** @type {HTMLFormElement} */
@@ -240,11 +282,10 @@ function describeDraft({ Principal, PolicyName, Policy, Added, Removed, Notes })
 }
 
 /**
- * @param {Changing} operation
+ * @param {Texts} texts
  * @param {AccessChange} change
  */
-function showOutcome(operation, { Principal, Added, Removed, Problems, Notes }) {
-  const { confirmed, doubted } = TEXTS[operation];
+function showOutcome({ confirmed, doubted }, { Principal, Added, Removed, Problems, Notes }) {
   const changes = differences({ Added, Removed }, `${Principal} now has`, `${Principal} no longer has`);
   const verdict = Problems.length > 0 ? [doubted, ...Problems] : [confirmed];
   flash(lines([...changes, ...[...verdict, ...Notes].map(withCode)]), Problems.length > 0 ? "warning" : "success");

@@ -117,7 +117,7 @@ async function* findings(question, region) {
   const known = () => separateOutsiders({ rows, notes: [...notes] }, outsiders);
   for (;;) {
     const page = await call("strongroom:ListEffectiveAccess", { ...question, ...position }, region);
-    rows = rows.concat(page.Access);
+    rows = rows.concat(page.Access, page.Blocked ?? []);
     page.Notes.forEach((note) => notes.add(note));
     // An owner may not ask for them, and keeps the notes.
     if (!outsiders && !page.Owner && "Resource" in question && question.Resource.Type === "key") {
@@ -149,9 +149,12 @@ function entriesOf(all, isOfResource, region) {
   return entries.sort((a, b) => collator.compare(a.name, b.name) || collator.compare(a.detail, b.detail));
 }
 
+/** Such a row has a permission that takes effect again when a restriction ends. @param {EffectiveAccess} row */
+const isBlocked = ({ Actions }) => Actions.length === 0;
+
 /** Use includes the narrower levels that another route gives. @param {EffectiveAccess[]} rows */
 function accessChips(rows) {
-  const hasUse = rows.some(({ Level }) => Level === "use");
+  const hasUse = rows.some((row) => row.Level === "use" && !isBlocked(row));
   const shown = rows.filter(
     ({ Level }) => !(hasUse && ["encrypt-only", "decrypt-only", "sign", "verify"].includes(Level)),
   );
@@ -160,6 +163,7 @@ function accessChips(rows) {
 
 /** @param {EffectiveAccess} row */
 function accessLabels(row) {
+  if (isBlocked(row)) return `${levelLabel(row)} (blocked now)`;
   // Transit computes MACs with an AES key, where the levels Sign and Verify would mislead.
   const isUnnamed = !row.Level || row.Actions.every((action) => action.endsWith("Mac"));
   if (isUnnamed) return row.Actions.map((action) => action.replace("kms:", ""));

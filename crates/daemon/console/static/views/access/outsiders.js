@@ -50,7 +50,7 @@ async function outsidersOf(Arn) {
  */
 export function separateOutsiders({ rows, notes }, outsiders) {
   const direct = Map.groupBy(
-    rows.filter((row) => !row.Role),
+    rows.filter((row) => !row.Role && row.Actions.length > 0),
     (row) => row.Principal,
   );
   const assumers = notes.flatMap((note) => {

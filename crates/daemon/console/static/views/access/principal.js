@@ -13,7 +13,7 @@ import { pagedTable } from "../../ui/table.js";
 import { giveButton, removeButton } from "./change.js";
 import { effectiveTable } from "./effective.js";
 import { assetLink, giverName, holderLink, levelLabel, regionOf } from "./permission.js";
-import { readReview, verdict } from "./unused.js";
+import { readReview, removalWarning, verdict } from "./unused.js";
 import { HISTORY_DAYS } from "./uses.js";
 
 /**
@@ -68,6 +68,8 @@ async function permissionTable(Principal) {
   review?.catch((error) => fill(notes, problem(error)));
   /** @param {Row} row */
   const useCell = (row) => (review ? lazy(review.then((found) => verdict(row, found))) : muted("Unknown"));
+  /** @param {Row} row */
+  const warning = (row) => loaded(async () => removalWarning(row, await review?.catch(() => undefined)));
   const list = pagedTable({
     label: "Permissions",
     columns: [
@@ -77,7 +79,7 @@ async function permissionTable(Principal) {
       ["Given by", ({ permission }) => permission && giverName(permission)],
       ["Ends", ({ permission }) => dateTime(permission?.Expires)],
       ["Use", useCell],
-      ["Actions", ({ permission }) => permission && removeButton(permission), "shrink"],
+      ["Actions", (row) => row.permission && removeButton(row.permission, () => warning(row)), "shrink"],
     ],
     source: () => onePage(rows),
     empty: () => emptyState("No permissions on keys, secrets or parameters"),

@@ -10,6 +10,7 @@ import { searchableTable } from "../../ui/filters.js";
 import { dateTime, humanize } from "../../ui/format.js";
 import { pagedTable } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
+import { deletionNote } from "../secrets/secret.js";
 import { shareButton } from "./change.js";
 import { isOwner } from "./owner.js";
 import { giverName, isPrefix, levelLabel } from "./permission.js";
@@ -35,7 +36,7 @@ export function sharedPanel() {
   const list = pagedTable({
     label: "Shared with you",
     columns: [
-      ["Name", (row) => [link(row.Name, sharedHref(row)), h("small", {}, typeLabel(row))]],
+      ["Name", (row) => [link(row.Name, sharedHref(row)), deletionNote(row), h("small", {}, typeLabel(row))]],
       ["Access", levelLabel],
       ["Given to", (row) => row.Holder],
       ["Given by", giverName],
@@ -66,12 +67,17 @@ export function sharedFolderPage(Prefix) {
  * @param {string} Prefix
  */
 function names(Type, Prefix) {
+  /** @param {Responses["strongroom:ListOwnNames"]} response */
+  function entries({ Names, PlannedDeletions = [] }) {
+    const dates = new Map(PlannedDeletions.map(({ Name, DeletionDate }) => [Name, DeletionDate]));
+    return Names.map((Name) => ({ Name, DeletionDate: dates.get(Name) }));
+  }
   const list = searchableTable({
     label: "Names",
     searchLabel: "Search names",
-    columns: [["Name", (name) => link(name, href([`${Type}s`, name]))]],
-    source: () => pages("strongroom:ListOwnNames", { Type, Prefix }, (response) => response.Names),
-    text: (name) => name,
+    columns: [["Name", (entry) => [link(entry.Name, href([`${Type}s`, entry.Name])), deletionNote(entry)]]],
+    source: () => pages("strongroom:ListOwnNames", { Type, Prefix, IncludePlannedDeletion: true }, entries),
+    text: ({ Name }) => Name,
     empty: () => emptyState(`No ${Type}s`),
     requestsMax: REQUESTS_MAX,
   });

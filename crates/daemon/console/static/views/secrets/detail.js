@@ -87,7 +87,9 @@ function details(secret, asset) {
       notice("danger", "This secret is scheduled for deletion", [
         "It has been unreadable since ",
         dateTime(secret.DeletedDate),
-        ". You can restore it until its recovery window of 7 to 30 days ends.",
+        ". It can be restored until ",
+        dateTime(secret.DeletionDate),
+        ".",
       ]),
     panel(
       { title: "Secret details" },

@@ -15,7 +15,7 @@ import { tabs } from "../../ui/tabs.js";
 import { folderAccess, reviewablePrefixes } from "../access/resource.js";
 import { parameterHref, parameterKey } from "../parameters/parameter.js";
 import { childrenOf, folderCrumbs, merge, parametersIn, secretsIn, TITLE } from "./folders.js";
-import { DEFAULT_KEY, secretHref } from "./secret.js";
+import { DEFAULT_KEY, deletionNote, secretHref } from "./secret.js";
 
 /** @typedef {import("./folders.js").Entry} Entry */
 
@@ -128,8 +128,7 @@ function nameCell(folder, { path, secret, parameter }) {
   // Only the whole name tells the secrets `a/b` and `/a/b` apart.
   return [
     link(item.Name, secret ? secretHref(secret) : parameterHref(item)),
-    " ",
-    secret?.DeletedDate && stateBadge("PendingDeletion"),
+    secret && deletionNote(secret),
     h("small", {}, item.Description),
   ];
 }

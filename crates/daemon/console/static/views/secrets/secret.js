@@ -6,6 +6,9 @@ import { session } from "../../api/worker.js";
 import { keyLink } from "../../app/links.js";
 import { isOnlyShared, may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
+import { stateBadge } from "../../ui/content.js";
+import { h } from "../../ui/dom.js";
+import { dateTime } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
 
 export const DEFAULT_KEY = "alias/aws/secretsmanager";
@@ -39,6 +42,12 @@ export function secretHref({ ARN, Name }, ...more) {
  */
 export function secretKeyLink({ Name }, key) {
   return isOnlyShared("secret", Name) && !may("kms:ListKeys") && !isOnlyShared("key", key) ? key : keyLink(key);
+}
+
+/** Marks a deleted secret after its name in a list. @param {{ DeletionDate?: number }} secret */
+export function deletionNote({ DeletionDate }) {
+  if (DeletionDate === undefined) return undefined;
+  return [" ", stateBadge("PendingDeletion"), h("small", {}, "Can be restored until ", dateTime(DeletionDate))];
 }
 
 /** Returns the ID of the version that has AWSCURRENT, if the secret has a value. @param {Secret} secret */
