@@ -12,7 +12,7 @@ use strongroom_core::storage::records::Millis;
 use super::visible::{Attribute, Detail, Visible};
 
 const NAMES: &str = "alias, id, description, tag:KEY, state, spec, usage, origin, created, \
-                     rotation, material or last-used";
+                     deletion, rotation, material or last-used";
 /// Only this much of a text is compared, so that a marker can hold it.
 const TEXT_BYTES_MAX: usize = 512;
 
@@ -37,6 +37,7 @@ enum Field {
     Tag(String),
     Attribute(Attribute),
     Created,
+    Deletion,
     Rotation,
     Material,
     LastUsed,
@@ -69,6 +70,7 @@ impl Order {
             "usage" => Field::Attribute(Attribute::Usage),
             "origin" => Field::Attribute(Attribute::Origin),
             "created" => Field::Created,
+            "deletion" => Field::Deletion,
             "rotation" => Field::Rotation,
             "material" => Field::Material,
             "last-used" => Field::LastUsed,
@@ -157,6 +159,7 @@ impl Order {
             Field::Tag(name) => text(&key.tags()?.iter().find(|tag| tag.key == *name)?.value),
             Field::Attribute(attribute) => text(key.attribute(*attribute)?),
             Field::Created => key.created().map(Value::Time),
+            Field::Deletion => key.deletion().map(Value::Time),
             Field::Rotation => key.next_rotation()?.map(Value::Time),
             Field::Material => key.material_date()?.map(Value::Time),
             Field::LastUsed => key.last_use().map(Value::Time),

@@ -21,6 +21,7 @@ pub(super) struct Summary {
     /// In lower case.
     pub description: Box<str>,
     pub created: Millis,
+    pub deletion: Option<Millis>,
     pub material_date: Option<Millis>,
     pub next_rotation: Option<Millis>,
     pub is_aws_managed: bool,
@@ -50,6 +51,7 @@ impl Summary {
             facts,
             description: record.description.to_lowercase().into(),
             created: record.created,
+            deletion: record.deletion,
             material_date: material_date(&core.records, &record)?,
             next_rotation: record.active_rotation().map(|rotation| rotation.next),
             is_aws_managed: record.managed_for.is_some(),

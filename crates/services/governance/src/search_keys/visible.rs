@@ -91,6 +91,10 @@ impl<'k> Visible<'k> {
         Some(self.with(KeyRead::Metadata)?.summary.created)
     }
 
+    pub(super) fn deletion(&self) -> Option<Millis> {
+        self.with(KeyRead::Metadata)?.summary.deletion
+    }
+
     pub(super) fn tags(&self) -> Option<&'k [TagRecord]> {
         Some(&self.with(KeyRead::Tags)?.summary.facts.tags)
     }

@@ -27,7 +27,7 @@ pub(super) struct Arguments {
     /// Sort by this field; defaults to alias, or to id for --csv and --output
     ///
     /// The fields are alias, id, description, tag:KEY, state, spec, usage, origin, created,
-    /// rotation, material and last-used.
+    /// deletion, rotation, material and last-used.
     #[arg(long, value_name = "FIELD")]
     sort: Option<String>,
     /// Sort in descending order
