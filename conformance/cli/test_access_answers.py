@@ -465,7 +465,7 @@ def test_ones_own_access_does_not_reveal_whether_a_resource_exists(me: Workstati
     for name in ("shop/db", "payroll/there"):
         me.client("secretsmanager").create_secret(Name=name, SecretString="a")
     me.run("allow dave --secret shop/db")
-    actions = ["secretsmanager:GetRandomPassword", "secretsmanager:GetSecretValue"]
+    actions = ["secretsmanager:DeleteSecret", "secretsmanager:GetSecretValue"]
 
     def denied(name: str) -> list[str]:
         arn = f"arn:aws:secretsmanager:us-east-1:{me.account}:secret:{name}"

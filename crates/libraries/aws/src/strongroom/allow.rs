@@ -29,6 +29,8 @@ enumeration!(PermissionLevel {
     Delete = "delete",
     Share = "share",
 });
+list!(ActionCheckList of ActionCheck, 1..=100);
+list!(ActionCheckResultList of ActionCheckResult);
 list!(AccessKeySummaryList of AccessKeySummary);
 list!(AssetList of AssetReference, 0..=100);
 list!(EffectiveAccessList of EffectiveAccess);
@@ -160,6 +162,22 @@ structure! {
         prefix: ResourceName = "Prefix";
         resource: ResourceName = "Resource";
         actions: ActionList = "Actions";
+        checks: ActionCheckList = "Checks";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ActionCheck {
+        resource: ResourceName = "Resource", required;
+        actions: ActionList = "Actions";
+    }
+}
+
+structure! {
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    ActionCheckResult {
+        denied_actions: TextList = "DeniedActions", required;
     }
 }
 
@@ -170,6 +188,7 @@ structure! {
         other_regions: TextList = "OtherRegions", required;
         denied_actions: TextList = "DeniedActions", required;
         has_whole_folder: Switch = "HasWholeFolder";
+        results: ActionCheckResultList = "Results";
     }
 }
 

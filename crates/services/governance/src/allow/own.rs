@@ -1,21 +1,22 @@
-//! DescribeOwnAccess and ListOwnNames: what `allow` gave the caller.
+//! DescribeOwnAccess and ListOwnNames: what `allow` gave the caller, and the actions that it lacks.
 //!
 //! INVARIANT: they need no permission, so they name a resource only if `allow` gave it to the
 //! caller and the authorizer now lets the caller use it.
+
+mod actions;
+mod resources;
 
 use std::collections::BTreeSet;
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
-    ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, HeldPermission,
-    HeldPermissionList, HolderType, ListOwnNamesRequest, ListOwnNamesResponse, Marker,
-    PlannedDeletion, PlannedDeletionList, Switch,
+    ActionCheckResult, ActionCheckResultList, AssetType, DescribeOwnAccessRequest,
+    DescribeOwnAccessResponse, HeldPermission, HeldPermissionList, ListOwnNamesRequest,
+    ListOwnNamesResponse, Marker, PlannedDeletion, PlannedDeletionList, Switch,
 };
-use strongroom_core::access::authorize::{Authorized, Operation, Requester, ResourceRef, Target};
+use strongroom_core::access::authorize::{Authorized, Operation, Requester, Target};
 use strongroom_core::call::Call;
-use strongroom_core::catalog::Row;
 use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::operation::ResourceKind;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_secretsmanager::names_with_prefix;
 use strongroom_service_ssm::index::NameIndex;
@@ -24,48 +25,15 @@ use strongroom_service_ssm::name::relative;
 use super::assets::{Asset, Scope};
 use super::given::Given;
 use super::iam::Iam;
-use super::rights::{Right, list_action};
-use super::{auditor, holder, is_on};
-use crate::access::evaluator::{Evaluator, Sight};
-use crate::access::level::Level;
-use crate::access::subject::Subject;
-use crate::describe_cluster_status::is_account_listed;
+use super::is_on;
+use super::rights::Right;
 use crate::explain::Resource;
-use crate::list_hsm_keys;
-use crate::permissions::{may, may_in_account, may_on};
+use crate::permissions::may_on;
 use crate::question::text_list;
 use crate::search_keys::first_alias;
+use actions::OwnActions;
 
 const NAMES_PER_PAGE: usize = 100;
-const LIST_ALARMS: &str = "cloudwatch:DescribeAlarms";
-const READ_STATUS: &str = "strongroom:DescribeClusterStatus";
-/// The actions on the whole account with which a client begins to explore it.
-const ACCOUNT_ACTIONS: [&str; 24] = [
-    "acm-pca:ListCertificateAuthorities",
-    "acm:ListCertificates",
-    "cloudhsm:DescribeClusters",
-    "cloudtrail:DescribeTrails",
-    "cloudtrail:LookupEvents",
-    "cloudwatch:ListDashboards",
-    "cloudwatch:ListMetrics",
-    "iam:ListOpenIDConnectProviders",
-    "iam:ListPolicies",
-    "kmip:ListObjects",
-    "kms:DescribeCustomKeyStores",
-    "kms:ListKeys",
-    "s3:ListAllMyBuckets",
-    "secretsmanager:ListSecrets",
-    "ssm:DescribeParameters",
-    "strongroom:AllowAccess",
-    READ_STATUS,
-    "strongroom:DescribeHealth",
-    "strongroom:ExplainAccess",
-    "strongroom:ListApprovalRequests",
-    "strongroom:ListEffectiveAccess",
-    "strongroom:ListPrincipals",
-    "strongroom:RevokeAccess",
-    "sts:DecodeAuthorizationMessage",
-];
 
 pub(crate) struct DescribeOwnAccess;
 pub(crate) struct ListOwnNames;
@@ -81,23 +49,32 @@ impl Operation for DescribeOwnAccess {
     async fn run(request: Authorized<'_, Self>) -> Result<DescribeOwnAccessResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         aside().await;
-        let denied = match (&input.resource, &input.actions) {
-            (Some(arn), Some(actions)) => denied_on(call, arn.as_str(), actions).await?,
-            (None, None) => denied_actions(call)?,
+        let resource = match (&input.resource, &input.actions) {
+            (Some(arn), Some(_)) => arn.as_str(),
+            (None, None) => "*",
             _ => {
                 return Err(super::invalid(
                     "Specify both a Resource and Actions, or neither.",
                 ));
             }
         };
+        let (iam, all_given) = (Iam::new(call)?, given_to_caller(call)?);
+        let mut own = OwnActions::new(&iam, &all_given)?;
+        let denied = own.denied(resource, input.actions.as_ref()).await?;
+        let mut results = Vec::new();
+        for check in input.checks.as_ref().map_or(&[][..], |checks| &checks.0) {
+            let denied = own.denied(check.resource.as_str(), check.actions.as_ref());
+            let denied_actions = text_list(denied.await?);
+            results.push(ActionCheckResult { denied_actions });
+        }
         let (mut permissions, mut regions) = (Vec::new(), BTreeSet::new());
-        for given in given_to_caller(call)? {
+        for given in &all_given {
             aside().await;
             match given.permission.region() {
                 region if region != call.region.as_str() => {
                     regions.insert(region.to_owned());
                 }
-                _ => permissions.extend(in_effect(call, &given)?),
+                _ => permissions.extend(in_effect(call, given)?),
             }
         }
         let start = input.prefix.as_ref().map_or("", |start| start.as_str());
@@ -110,6 +87,7 @@ impl Operation for DescribeOwnAccess {
             permissions: HeldPermissionList(permissions),
             other_regions: text_list(regions),
             denied_actions: text_list(denied),
+            results: (!results.is_empty()).then_some(ActionCheckResultList(results)),
         })
     }
 }
@@ -285,106 +263,4 @@ fn is_usable(call: &Call<'_>, scope: &Scope, rights: &[&'static Right]) -> Resul
         }
     }
     Ok(false)
-}
-
-/// Returns those of `actions` that no request of the caller could have on a key, secret or parameter.
-/// It reveals no more about the resource's existence than those requests would.
-async fn denied_on(
-    call: &Call<'_>,
-    arn: &str,
-    actions: &ActionList,
-) -> Result<Vec<String>, Failure> {
-    let service = arn.split(':').nth(2);
-    if service == Some("cloudhsm") {
-        return denied_on_cluster(call, arn, actions);
-    }
-    let is_its = |kind: &&AssetType| list_action(**kind).split(':').next() == service;
-    let refusal =
-        || super::invalid("Resource must be the ARN of a key, secret, parameter or HSM cluster.");
-    let kind = *AssetType::ALL.iter().find(is_its).ok_or_else(refusal)?;
-    let asset = Scope::if_valid(call, kind, arn)?.and_then(|mut scope| scope.assets.pop());
-    let (subject, mut denied) = (Subject::of(call, &call.caller)?, Vec::new());
-    let mut evaluator = Evaluator::new(call, Sight::All)?;
-    for action in &actions.0 {
-        let action = action.as_str();
-        let is_on_resource = call.core.catalog.rows().iter().any(|Row { op, .. }| {
-            service == Some(op.service.name)
-                && !matches!(op.resource, ResourceKind::Account | ResourceKind::Nothing)
-                && op.actions.contains(&action)
-        });
-        if let Some(asset) = asset.as_ref().filter(|_| is_on_resource) {
-            let rules = evaluator.rules(&asset.resource).await?;
-            if evaluator
-                .permission(&subject, &rules, action, &|_| None)
-                .await?
-                != Level::Never
-            {
-                continue;
-            }
-        }
-        denied.push(action.to_owned());
-    }
-    Ok(denied)
-}
-
-fn denied_on_cluster(
-    call: &Call<'_>,
-    arn: &str,
-    actions: &ActionList,
-) -> Result<Vec<String>, Failure> {
-    let action = list_hsm_keys::ACTION;
-    if actions.0.iter().any(|asked| asked.as_str() != action) {
-        return Err(super::invalid(format!(
-            "For an HSM cluster, the only action is {action}."
-        )));
-    }
-    let is_denied = !list_hsm_keys::is_allowed(call, arn)?;
-    Ok(Vec::from_iter(is_denied.then(|| action.to_owned())))
-}
-
-/// Returns whether a policy of the caller could allow the IAM call that `action` makes.
-fn can_write_policies(call: &Call<'_>, action: &str) -> Result<bool, Failure> {
-    let verbs: &[&str] = match action {
-        "strongroom:AllowAccess" => &["Put"],
-        "strongroom:RevokeAccess" => &["Put", "Delete"],
-        _ => return Ok(true),
-    };
-    let mut needed = verbs
-        .iter()
-        .flat_map(|verb| ["User", "Group", "Role"].map(|kind| format!("iam:{verb}{kind}Policy")));
-    let subject = Subject::of(call, &call.caller)?;
-    Ok(needed.any(|action| subject.could_have(&action)))
-}
-
-fn denied_actions(call: &Call<'_>) -> Result<Vec<String>, Failure> {
-    // Neither IAM nor this service serves these actions to such a session, whatever its policies say.
-    let is_unserved = |action: &str| {
-        call.caller.is_user_session()
-            && (action.starts_with("iam:") || action.starts_with("strongroom:"))
-    };
-    let (iam, mut denied) = (Iam::new(call)?, Vec::new());
-    for action in ACCOUNT_ACTIONS {
-        let is_withheld =
-            is_unserved(action) || (action == READ_STATUS && !is_account_listed(call));
-        let is_allowed = may_in_account(call, action)?
-            || action == auditor::REVIEW && auditor::applies(&iam, AssetType::Key)?;
-        if is_withheld || !is_allowed || !can_write_policies(call, action)? {
-            denied.push(action.to_owned());
-        }
-    }
-    let (region, account) = (&call.region, call.caller.account);
-    let alarms = format!(
-        "arn:{}:cloudwatch:{region}:{account}:alarm:*",
-        region.partition()
-    );
-    if !may(call, LIST_ALARMS, &ResourceRef::Own(&alarms, &[]))? {
-        denied.push(LIST_ALARMS.to_owned());
-    }
-    for kind in HolderType::ALL {
-        let action = holder::list_action(*kind);
-        if is_unserved(&action) || !holder::may_list(&iam, *kind)? {
-            denied.push(action);
-        }
-    }
-    Ok(denied)
 }

@@ -31,13 +31,35 @@ impl Team {
 
     async fn write_statement(&self, effect: &str, action: &str, resource: &str) {
         let statement = json!({"Effect": effect, "Action": action, "Resource": resource});
-        let document = json!({"Version": "2012-10-17", "Statement": statement}).to_string();
+        self.write_own_policy(effect, statement).await;
+    }
+
+    async fn write_own_policy(&self, name: &str, statements: Value) {
+        let document = json!({"Version": "2012-10-17", "Statement": statements}).to_string();
         let parameters = [
             ("UserName", "dave"),
-            ("PolicyName", effect),
+            ("PolicyName", name),
             ("PolicyDocument", &document),
         ];
         self.iam("PutUserPolicy", &parameters).await;
+    }
+
+    /// Returns the ARN of a resource that is written as `SERVICE:RESOURCE`.
+    fn arn_of(&self, resource: &str) -> String {
+        let account = self.bench.root().account;
+        match resource.split_once(':') {
+            None if resource == "key" => self.key.clone(),
+            None => resource.to_owned(),
+            Some(("iam", rest)) => format!("arn:aws:iam::{account}:{rest}"),
+            Some((service, rest)) => format!("arn:aws:{service}:us-east-1:{account}:{rest}"),
+        }
+    }
+
+    async fn denied_actions(&self, resource: &str, actions: Option<[&str; 1]>) -> Vec<Value> {
+        let input = json!({"Checks": [{"Resource": self.arn_of(resource), "Actions": actions}]});
+        let own = self.as_dave("DescribeOwnAccess", input).await.unwrap();
+        let denied = own["Results"][0]["DeniedActions"].as_array();
+        denied.unwrap().clone()
     }
 }
 
@@ -122,6 +144,145 @@ async fn an_administrator_of_an_unlisted_account_is_denied_only_the_status() {
     );
     let refusal = team.as_dave("DescribeClusterStatus", json!({})).await;
     check(&refusal.unwrap_err(), "status_accounts");
+}
+
+#[tokio::test]
+async fn an_action_is_denied_unless_some_input_would_let_this_session_take_it() {
+    let team = Team::new().await;
+    let allow = |action: &str, resource: &str, condition: Value| {
+        let mut statement = json!({"Effect": "Allow", "Action": action});
+        statement["Resource"] = team.arn_of(resource).into();
+        if !condition.is_null() {
+            statement["Condition"] = condition;
+        }
+        statement
+    };
+    let equals = |key: &str, value: &str| json!({"StringEquals": {key: value}});
+    let with_context = allow("kms:*", "*", equals("kms:EncryptionContext:app", "shop"));
+    let with_mfa = json!({"Bool": {"aws:MultiFactorAuthPresent": "true"}});
+    let in_part = allow(
+        "secretsmanager:*",
+        "secretsmanager:secret:shop/app-*",
+        Value::Null,
+    );
+    let without_key = allow("ssm:*", "*", Value::Null);
+    let (create, parameter) = ("secretsmanager:CreateSecret", "ssm:parameter/shop/db");
+    for (statement, resource, action, is_allowed) in [
+        (&with_context, "key", "kms:Encrypt", true),
+        (&with_context, "key", "kms:DescribeKey", false),
+        (&with_context, "key", "kms:DisableKey", false),
+        (&with_context, "*", "kms:ListKeys", false),
+        (
+            &allow("kms:*", "*", with_mfa),
+            "key",
+            "kms:DisableKey",
+            false,
+        ),
+        (
+            &allow("kms:*", "*", equals("kms:KeySpec", "HMAC_256")),
+            "*",
+            "kms:CreateKey",
+            true,
+        ),
+        (
+            &allow("kms:*", "*", equals("kms:KeySpec", "HMAC_256")),
+            "key",
+            "kms:DisableKey",
+            false,
+        ),
+        (
+            &allow("kms:*", "key", Value::Null),
+            "kms:alias/orders",
+            "kms:DisableKey",
+            true,
+        ),
+        (
+            &allow("kms:*", "key", Value::Null),
+            "kms:alias/orders",
+            "kms:DeleteAlias",
+            false,
+        ),
+        (&in_part, "secretsmanager:secret:*", create, true),
+        (&in_part, "secretsmanager:secret:shop/*", create, true),
+        (&in_part, "secretsmanager:secret:shopping/*", create, false),
+        (&without_key, parameter, "ssm:DeleteParameter", true),
+        (&without_key, parameter, "ssm:GetParameter", false),
+        (&without_key, parameter, "ssm:PutParameter", false),
+        (
+            &allow("iam:*", "iam:user/${aws:username}", Value::Null),
+            "iam:user/dave",
+            "iam:CreateAccessKey",
+            true,
+        ),
+        (
+            &allow("iam:*", "iam:user/${aws:username}", Value::Null),
+            "iam:user/*",
+            "iam:CreateUser",
+            false,
+        ),
+        (
+            &allow("*", "*", Value::Null),
+            "key",
+            "strongroom:ShareAccess",
+            false,
+        ),
+    ] {
+        team.write_own_policy("only", statement.clone()).await;
+        let denied = team.denied_actions(resource, Some([action])).await;
+        assert_eq!(
+            denied.is_empty(),
+            is_allowed,
+            "{action} on {resource} with {statement}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_actions_on_a_hidden_resource_are_those_on_a_missing_one() {
+    let team = Team::new().await;
+    let tags = json!([{"Key": "hidden", "Value": "yes"}]);
+    for (operation, input) in [
+        (
+            "secretsmanager:TagResource",
+            json!({"SecretId": "shop/db", "Tags": tags}),
+        ),
+        (
+            "ssm:AddTagsToResource",
+            json!({"ResourceType": "Parameter", "ResourceId": "/shop/db", "Tags": tags}),
+        ),
+        (
+            "kms:TagResource",
+            json!({"KeyId": team.key, "Tags": [{"TagKey": "hidden", "TagValue": "yes"}]}),
+        ),
+    ] {
+        team.root(operation, input).await;
+    }
+    team.iam("CreateUser", &[("UserName", "boss"), ("Path", "/hidden/")])
+        .await;
+    let if_hidden = json!({"StringEquals": {"aws:ResourceTag/hidden": "yes"}});
+    let statements = json!([
+        {"Effect": "Allow", "Action": "*", "Resource": "*"},
+        {"Effect": "Deny", "Action": "*", "Resource": "*", "Condition": if_hidden},
+        {"Effect": "Deny", "Action": "*", "Resource": team.arn_of("iam:user/hidden/*")},
+    ]);
+    team.write_own_policy("only", statements).await;
+    for (hidden, missing) in [
+        ("kms:alias/orders", "kms:alias/missing"),
+        (
+            "secretsmanager:secret:shop/db",
+            "secretsmanager:secret:missing",
+        ),
+        ("ssm:parameter/shop/db", "ssm:parameter/missing"),
+        ("iam:user/boss", "iam:user/missing"),
+    ] {
+        let denied = team.denied_actions(hidden, None).await;
+        assert_eq!(denied, team.denied_actions(missing, None).await, "{hidden}");
+    }
+    let describe = Some(["secretsmanager:DescribeSecret"]);
+    for (name, count) in [("shop/db", 1), ("shopping/db", 0)] {
+        let resource = format!("secretsmanager:secret:{name}");
+        assert_eq!(team.denied_actions(&resource, describe).await.len(), count);
+    }
 }
 
 #[tokio::test]
