@@ -1,8 +1,8 @@
 //! `strongroom upgrade`: shows the stored version, and finalizes an upgrade.
 
-use std::io::{self, Write};
+use std::io::Write;
 
-use strongroom_admin::socket::request;
+use strongroom_admin::socket::{request, status_lines};
 use strongroom_admin::upgrade::{UpgradeState, UpgradeStatus};
 
 use crate::BoxError;
@@ -62,25 +62,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
             serde_json::to_string_pretty(&status)?
         )?);
     }
-    Ok(show(&status)?)
-}
-
-/// Prints the state of the upgrade and the next step.
-pub(super) fn show(status: &UpgradeStatus) -> io::Result<()> {
-    let (store, program) = (status.store_version, status.program_version);
-    match status.state {
-        UpgradeState::Finalized => {
-            writeln!(Standard, "upgrade      finalized: stored version {store}")?
-        }
-        UpgradeState::Ready | UpgradeState::Waiting => writeln!(
-            Standard,
-            "upgrade      NOT FINALIZED: stored version {store}, this program supports {program}"
-        )?,
-    }
-    match &status.next_step {
-        Some(step) => writeln!(Standard, "  next step  {}", printable(step)),
-        None => Ok(()),
-    }
+    Ok(super::status::print(&status_lines::of_upgrade(&status))?)
 }
 
 fn read(server: &Server) -> Result<UpgradeStatus, BoxError> {

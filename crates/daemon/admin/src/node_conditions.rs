@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use minicbor::{Decode, Encode};
 use strongroom_core::nodes::Message;
-use strongroom_health::Condition;
 
 use crate::nodes;
 use strongroom_server::server::Server;
@@ -38,17 +37,10 @@ pub(super) async fn gather(server: &Server) -> Result<Vec<ListedFinding>, String
         let listed = reply.ok().flatten();
         let listed = listed.and_then(|json| serde_json::from_str::<Vec<ListedFinding>>(&json).ok());
         let member = others.iter().find(|member| member.id == id);
-        for finding in listed.unwrap_or_else(|| vec![unanswered()]) {
+        for finding in listed.unwrap_or_else(|| vec![ListedFinding::unreported()]) {
             let node = member.map(|member| member.name.clone());
             conditions.push(ListedFinding { node, ..finding });
         }
     }
     Ok(conditions)
-}
-
-fn unanswered() -> ListedFinding {
-    ListedFinding::from(&Condition::NodeUnreachable.found(
-        "the node did not report its conditions",
-        "start, unseal or upgrade it; run `strongroom status` there",
-    ))
 }

@@ -6,6 +6,7 @@ mod handlers;
 pub mod reply;
 pub mod request;
 mod status;
+pub mod status_lines;
 
 use std::io;
 use std::path::PathBuf;
@@ -80,6 +81,7 @@ pub fn serve(server: Arc<Server>, listener: UnixListener) -> BoxFuture<'static, 
     nodes::register(&server);
     read_only::register(&server);
     slots::register(&server);
+    server.describe_with(handlers::status::lines_for_console);
     Box::pin(accept_all(server, listener))
 }
 

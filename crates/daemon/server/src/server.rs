@@ -32,7 +32,7 @@ use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
@@ -291,6 +291,7 @@ pub struct Server {
     pub(crate) kmip_gateways: KmipGateways,
     /// The findings of the checks that also run while the server is sealed.
     pub checks: Board,
+    line_source: OnceLock<cluster_status::LineSource>,
     damage: std::sync::Mutex<KnownDamage>,
     store_anchor: StoreAnchor,
     /// The mismatch between store and anchor that the last comparison found, if any.
@@ -432,6 +433,7 @@ impl Server {
             gateway_health: Arc::default(),
             kmip_gateways: KmipGateways::default(),
             checks: Board::default(),
+            line_source: OnceLock::new(),
             store_anchor,
             mismatch: ArcSwapOption::empty(),
             metrics: Arc::new(Metrics::new(CATALOG.rows().len())),

@@ -17,8 +17,9 @@ use strongroom_core::failure::{Cause, Failure, refuse_with};
 const NOT_LISTED: &str = "This account may not read the status of the server. Its operator can add \
                           the account to status_accounts in the [console] table.";
 
-/// Describes all nodes. It returns `None` once the server is gone.
-pub struct StatusSource(pub Box<dyn Fn() -> Gathering + Send + Sync>);
+/// Describes all nodes, with the lines of `strongroom status` if its argument is true. It returns
+/// `None` once the server is gone.
+pub struct StatusSource(pub Box<dyn Fn(bool) -> Gathering + Send + Sync>);
 
 type Gathering = Pin<Box<dyn Future<Output = Option<Vec<NodeDescription>>> + Send>>;
 
@@ -37,8 +38,12 @@ impl Operation for DescribeClusterStatus {
         if !is_account_listed(call) {
             return Err(refuse_with(KmsException::AccessDenied, NOT_LISTED));
         }
-        let absent = || StatusSource(Box::new(|| Box::pin(async { None })));
-        let gathering = (call.core.extensions.get_or_insert_with(absent).0)();
+        let absent = || StatusSource(Box::new(|_| Box::pin(async { None })));
+        let includes_lines = request
+            .input()
+            .includes_lines
+            .is_some_and(|switch| switch.0);
+        let gathering = (call.core.extensions.get_or_insert_with(absent).0)(includes_lines);
         let nodes = gathering.await;
         let nodes = nodes.ok_or(Cause::Invariant("a call has no server"))?;
         Ok(DescribeClusterStatusResponse {

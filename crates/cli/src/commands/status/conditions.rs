@@ -37,14 +37,6 @@ pub(super) fn show(conditions: &[ListedFinding]) -> io::Result<()> {
         .try_for_each(|found| show_group(found, &[]))
 }
 
-/// Prints the conditions that hold, but that the configuration accepts.
-pub(super) fn show_accepted(conditions: &[ListedFinding]) -> io::Result<()> {
-    conditions.iter().try_for_each(|found| {
-        let line = printable(&format!("{}: {}", found.name, found.cause));
-        writeln!(Standard, "accepted     {line}")
-    })
-}
-
 /// Returns whether the next step of `first` ends `found`, or must come before its own.
 fn waits_for(found: &ListedFinding, first: &ListedFinding) -> bool {
     found.next_step.contains("`strongroom resume")

@@ -6,17 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use minicbor::{Decode, Encode};
-use strongroom_aws::shape;
+use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::strongroom::{
-    BackupSummary, CertificateFileList, EventTime, HealthCondition, HealthConditionList,
-    JournalSummary, NodeDescription, NodeReport, StatusCount, Switch,
+    CertificateFileList, HealthCondition, HealthConditionList, NodeDescription, NodeLines,
+    NodeReport, StatusLineList,
 };
-use strongroom_aws::time::parse_iso8601;
-use strongroom_backup::journal::JournalStatus;
-use strongroom_backup::schedule::BackupStatus;
-use strongroom_core::nodes::{Message, NodeStatus};
+use strongroom_core::nodes::{Message, NodeId, NodeStatus};
 use strongroom_core::unsealed::Core;
 use strongroom_health::Condition;
+use strongroom_workers::BoxFuture;
 use tokio::task::JoinSet;
 
 use super::health::{self, ListedFinding};
@@ -24,6 +22,8 @@ use super::{Server, standby_status};
 use crate::services::StatusSource;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
+/// Longer than a node waits for an HSM or another node that hangs.
+const LINES_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Asks a node for its [`NodeReport`], in JSON.
 #[derive(Encode, Decode)]
@@ -34,33 +34,55 @@ impl Message for ReportStatus {
     type Reply = Option<String>;
 }
 
+/// Asks a node for its [`NodeLines`], in JSON. They are separate from its report, because they wait
+/// for its processes.
+#[derive(Encode, Decode)]
+struct ListStatusLines;
+
+impl Message for ListStatusLines {
+    const KIND: &'static str = "list-status-lines";
+    type Reply = Option<String>;
+}
+
+/// Returns the lines of `strongroom status`, which the layer above this crate assembles.
+pub(super) type LineSource = fn(Arc<Server>) -> BoxFuture<'static, StatusLineList>;
+
 impl Server {
+    /// Sets the source of the lines that DescribeClusterStatus returns for this server.
+    pub fn describe_with(&self, source: fn(Arc<Self>) -> BoxFuture<'static, StatusLineList>) {
+        self.line_source.get_or_init(|| source);
+    }
+
     /// Makes the status available to DescribeClusterStatus, both on `core` and on the other nodes.
     pub(super) fn share_status(&self, core: &Core) {
         self.handle(|server, _, ReportStatus| async move {
             String::from_utf8(shape::encode(&report(server).await?)).ok()
         });
+        self.handle(|server, _, ListStatusLines| async move {
+            let lines = lines(server).await?;
+            String::from_utf8(shape::encode(&NodeLines { lines })).ok()
+        });
         let server = self.itself.clone();
         core.extensions.get_or_insert_with(|| {
-            StatusSource(Box::new(move || {
+            StatusSource(Box::new(move |includes_lines| {
                 let server = server.upgrade();
-                Box::pin(async move { Some(describe_all(server?).await) })
+                Box::pin(async move { Some(describe_all(server?, includes_lines).await) })
             }))
         });
     }
 }
 
-async fn describe_all(server: Arc<Server>) -> Vec<NodeDescription> {
+async fn describe_all(server: Arc<Server>, includes_lines: bool) -> Vec<NodeDescription> {
     let endpoints = server.settings.standby_metrics.iter().cloned();
     let standbys = JoinSet::from_iter(endpoints.map(standby_status::describe));
-    let mut nodes = describe_nodes(server).await;
+    let mut nodes = describe_nodes(server, includes_lines).await;
     let mut standbys = standbys.join_all().await;
     standbys.sort_by_key(|standby| standby.name.as_ref().map(|name| name.as_str().to_owned()));
     nodes.append(&mut standbys);
     nodes
 }
 
-async fn describe_nodes(server: Arc<Server>) -> Vec<NodeDescription> {
+async fn describe_nodes(server: Arc<Server>, includes_lines: bool) -> Vec<NodeDescription> {
     let Some(nodes) = server.nodes() else {
         return vec![NodeDescription {
             name: None,
@@ -69,19 +91,29 @@ async fn describe_nodes(server: Arc<Server>) -> Vec<NodeDescription> {
             role: None,
             state: "serving".into(),
             version: Some(env!("CARGO_PKG_VERSION").into()),
-            report: report(server).await,
+            lines: match includes_lines {
+                true => lines(Arc::clone(&server)).await,
+                false => None,
+            },
+            report: Some(report(server).await.unwrap_or_else(missing_report)),
         }];
     };
-    let ids = nodes.members().iter().map(|member| member.id).collect();
-    let (cluster, replies) = tokio::join!(
+    let ids = || nodes.members().iter().map(|member| member.id).collect();
+    let (cluster, reports, all_lines) = tokio::join!(
         nodes.cluster_status(),
-        nodes.ask_each(ids, &ReportStatus, REPLY_TIMEOUT)
+        nodes.ask_each(ids(), &ReportStatus, REPLY_TIMEOUT),
+        nodes.ask_each(
+            includes_lines.then(ids).unwrap_or_default(),
+            &ListStatusLines,
+            LINES_TIMEOUT
+        )
     );
     let describe = |node: NodeStatus| {
-        let reply = replies.iter().find(|(id, _)| *id == node.id);
-        let json = reply.and_then(|(_, reply)| reply.as_ref().ok()?.as_ref());
+        // An invited node is not asked.
+        let was_asked = reports.iter().any(|(id, _)| *id == node.id);
         NodeDescription {
-            report: json.and_then(|json| shape::decode(json.as_bytes()).ok()),
+            report: reply_of(node.id, &reports).or_else(|| was_asked.then(missing_report)),
+            lines: reply_of(node.id, &all_lines).map(|NodeLines { lines }| lines),
             // The role of a node that does not answer is unknown.
             role: node.version.is_some().then(|| node.role.as_str().into()),
             name: Some(node.name.into()),
@@ -94,6 +126,20 @@ async fn describe_nodes(server: Arc<Server>) -> Vec<NodeDescription> {
     cluster.nodes.into_iter().map(describe).collect()
 }
 
+/// Decodes the reply of `node`, if it has sent one.
+fn reply_of<S: Shape, E>(
+    node: NodeId,
+    replies: &[(NodeId, Result<Option<String>, E>)],
+) -> Option<S> {
+    let (_, reply) = replies.iter().find(|(id, _)| *id == node)?;
+    shape::decode(reply.as_ref().ok()?.as_ref()?.as_bytes()).ok()
+}
+
+async fn lines(server: Arc<Server>) -> Option<StatusLineList> {
+    let source = *server.line_source.get()?;
+    Some(source(server).await)
+}
+
 /// Collects this node's report on a blocking thread, because the first read of a large store can be
 /// slow.
 async fn report(server: Arc<Server>) -> Option<NodeReport> {
@@ -101,6 +147,13 @@ async fn report(server: Arc<Server>) -> Option<NodeReport> {
     reported
         .inspect_err(|error| tracing::error!(%error, "cannot collect the status"))
         .ok()
+}
+
+fn missing_report() -> NodeReport {
+    NodeReport {
+        conditions: HealthConditionList(vec![condition(ListedFinding::unreported())]),
+        certificates: CertificateFileList(Vec::new()),
+    }
 }
 
 fn read_report(server: &Server) -> NodeReport {
@@ -116,8 +169,6 @@ fn read_report(server: &Server) -> NodeReport {
     let certificates = certificates.filter_map(|expiry| expiry.describe(now));
     NodeReport {
         conditions: HealthConditionList(conditions.collect()),
-        backup: server.backups.backup_status().map(backup),
-        journal: server.backups.journal_status().map(journal),
         certificates: CertificateFileList(certificates.collect()),
     }
 }
@@ -144,31 +195,4 @@ fn account_condition(condition: Condition) -> HealthCondition {
         cause: None,
         next_step: "open Status in that account, or run `strongroom status --all`".into(),
     }
-}
-
-fn backup(status: BackupStatus) -> BackupSummary {
-    BackupSummary {
-        target: status.target.into(),
-        last: time(status.last.map(|last| last.time)),
-        checked: time(status.checked),
-        restorable_until: time(status.restorable_until),
-        shares_disk: Switch(status.shares_disk),
-    }
-}
-
-fn journal(status: JournalStatus) -> JournalSummary {
-    let count = |count: u128| StatusCount(i32::try_from(count).unwrap_or(i32::MAX));
-    let lag = status
-        .lag_seconds
-        .and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    JournalSummary {
-        mode: status.mode.into(),
-        last_file: time(status.time),
-        lag_milliseconds: lag.map(|lag| count(lag.as_millis())),
-        uncopied_keys: status.uncopied_keys.map(|keys| count(keys.into())),
-    }
-}
-
-fn time(text: Option<String>) -> Option<EventTime> {
-    parse_iso8601(&text?).map(EventTime)
 }

@@ -9,8 +9,8 @@ use http::Request;
 use http::header::HOST;
 use http_body_util::Full;
 use strongroom_aws::strongroom::{
-    CertificateFileList, HealthCondition, HealthConditionList, JournalSummary, NodeDescription,
-    NodeReport, StatusCount,
+    CertificateFileList, HealthCondition, HealthConditionList, NodeDescription, NodeReport,
+    StatusLine, StatusLineList,
 };
 use strongroom_health::{Condition, Severity};
 use strongroom_http_client::{Endpoint, Unreachable};
@@ -67,23 +67,19 @@ fn from_metrics(name: &str, metrics: Result<&str, &Unreachable>) -> NodeDescript
         version: version.map(Into::into),
         report: Some(NodeReport {
             conditions: HealthConditionList(conditions),
-            backup: None,
-            journal: fault.is_none().then(|| journal(text)),
             certificates: CertificateFileList(Vec::new()),
         }),
+        lines: fault
+            .is_none()
+            .then(|| StatusLineList(vec![lag_line(text)])),
     }
 }
 
-fn journal(metrics: &str) -> JournalSummary {
+fn lag_line(metrics: &str) -> StatusLine {
     let lag = rest_of_line(metrics, LAG)
         .and_then(|seconds| Duration::try_from_secs_f64(seconds.parse().ok()?).ok());
-    JournalSummary {
-        mode: "standby".into(),
-        last_file: None,
-        lag_milliseconds: lag
-            .map(|lag| StatusCount(i32::try_from(lag.as_millis()).unwrap_or(i32::MAX))),
-        uncopied_keys: None,
-    }
+    let text = lag.map(|lag| format!("{:.1} s", lag.as_secs_f64()));
+    StatusLine::new("lag", text.as_deref().unwrap_or("unknown"))
 }
 
 fn reported_conditions(name: &str, metrics: &str) -> Vec<HealthCondition> {

@@ -1,15 +1,17 @@
 //! The shapes of DescribeClusterStatus.
 
 use super::{EventTime, HealthConditionList, Switch, Text};
-use crate::{integer, list, structure};
+use crate::{list, structure};
 
-integer!(StatusCount);
 list!(CertificateFileList of CertificateFile);
 list!(NodeDescriptionList of NodeDescription);
+list!(StatusLineList of StatusLine);
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    DescribeClusterStatusRequest {}
+    DescribeClusterStatusRequest {
+        includes_lines: Switch = "IncludeLines";
+    }
 }
 
 structure! {
@@ -29,6 +31,7 @@ structure! {
         state: Text = "State", required;
         version: Text = "Version";
         report: NodeReport = "Report";
+        lines: StatusLineList = "Lines";
     }
 }
 
@@ -36,30 +39,42 @@ structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     NodeReport {
         conditions: HealthConditionList = "Conditions", required;
-        backup: BackupSummary = "Backup";
-        journal: JournalSummary = "Journal";
         certificates: CertificateFileList = "Certificates", required;
     }
 }
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    BackupSummary {
-        target: Text = "Target", required;
-        last: EventTime = "LastBackup";
-        checked: EventTime = "Checked";
-        restorable_until: EventTime = "RestorableUntil";
-        shares_disk: Switch = "SharesDisk", required;
+    NodeLines {
+        lines: StatusLineList = "Lines", required;
     }
 }
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    JournalSummary {
-        mode: Text = "Mode", required;
-        last_file: EventTime = "LastFile";
-        lag_milliseconds: StatusCount = "LagMilliseconds";
-        uncopied_keys: StatusCount = "UncopiedKeys";
+    StatusLine {
+        label: Text = "Label", required;
+        text: Text = "Text", required;
+        is_detail: Switch = "Detail", required;
+    }
+}
+
+impl StatusLine {
+    /// Returns a line that begins a topic.
+    pub fn new(label: &str, text: impl Into<Text>) -> Self {
+        Self {
+            label: label.into(),
+            text: text.into(),
+            is_detail: Switch(false),
+        }
+    }
+
+    /// Returns a line that continues the topic of the one before it.
+    pub fn detail(label: &str, text: impl Into<Text>) -> Self {
+        Self {
+            is_detail: Switch(true),
+            ..Self::new(label, text)
+        }
     }
 }
 

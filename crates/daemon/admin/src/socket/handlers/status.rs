@@ -1,7 +1,9 @@
 //! Gathers the status of the server.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_aws::strongroom::StatusLineList;
 use strongroom_aws::time::iso8601;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::audit::log::{AuditStatus, ReserveState};
@@ -13,12 +15,13 @@ use strongroom_key_protocol::anchor::Position;
 use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::status::Phase;
 use strongroom_server::server::{Server, health};
+use strongroom_workers::BoxFuture;
 
 use super::{Context, Outcome};
 use crate::clock::ClockStatus;
 use crate::processes::{self, KEY_PROCESS_TIMEOUT, Processes};
 use crate::socket::{
-    AnchorAnswer, AuditAnswer, PositionAnswer, StatusAnswer, StoreAnswer, request,
+    AnchorAnswer, AuditAnswer, PositionAnswer, StatusAnswer, StoreAnswer, request, status_lines,
 };
 use crate::upgrade;
 
@@ -27,6 +30,17 @@ pub(in crate::socket) async fn get(
     _: request::Status,
 ) -> Outcome<Box<StatusAnswer>> {
     Ok(Box::new(status(context.server).await))
+}
+
+/// Returns the lines of `strongroom status` without those of HSMs, which belong to other accounts.
+pub(in crate::socket) fn lines_for_console(
+    server: Arc<Server>,
+) -> BoxFuture<'static, StatusLineList> {
+    Box::pin(async move {
+        let mut status = status(&server).await;
+        status.processes.hsms.clear();
+        StatusLineList(status_lines::of_server(&status))
+    })
 }
 
 pub(super) fn anchor_answer(found: &Mismatch) -> AnchorAnswer {

@@ -30,8 +30,11 @@ export async function readHealth() {
   return { conditions: mergeConditions(Conditions, nodes).filter(({ Cause }) => Cause || !nodes) };
 }
 
-export async function readNodesIfAllowed() {
-  return may("strongroom:DescribeClusterStatus") ? optional(readNodes(), /^AccessDenied|^UnknownOperation/) : undefined;
+/** @param {{ IncludeLines?: boolean }} [input] */
+export async function readNodesIfAllowed(input = {}) {
+  return may("strongroom:DescribeClusterStatus")
+    ? optional(readNodes(input), /^AccessDenied|^UnknownOperation/)
+    : undefined;
 }
 
 /**
@@ -58,7 +61,7 @@ export function omissionNotice(conditions) {
 
 /** @param {HealthCondition} condition */
 function reporters({ Nodes = [] }) {
-  return Nodes.length > 0 && h("small", {}, `Reported by ${Nodes.length > 1 ? "nodes" : "node"} ${Nodes.join(", ")}`);
+  return Nodes.length > 0 && h("small", {}, `On ${Nodes.length > 1 ? "nodes" : "node"} ${Nodes.join(", ")}`);
 }
 
 /** @param {HealthCondition} condition */

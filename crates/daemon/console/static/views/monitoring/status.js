@@ -3,10 +3,10 @@
 import { call } from "../../api/client.js";
 import { may } from "../../app/own-access.js";
 import { reload } from "../../app/router.js";
-import { chips, emptyState, lines, mono, muted, note, page, panel, properties, status } from "../../ui/content.js";
+import { chips, emptyState, mono, note, page, panel, status, withCode } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { refreshButton } from "../../ui/filters.js";
-import { DAY_SECONDS, count, dateTime, humanize, nowSeconds, number, relativeTime } from "../../ui/format.js";
+import { dateTime, humanize, nowSeconds, relativeTime } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
 import { table } from "../../ui/table.js";
 import { isStandby } from "./cluster.js";
@@ -27,11 +27,10 @@ export async function statusPage() {
   const asksHealth = may("strongroom:DescribeHealth") || !may("strongroom:DescribeClusterStatus");
   const results = await Promise.allSettled([
     asksHealth ? call("strongroom:DescribeHealth") : undefined,
-    readNodesIfAllowed(),
+    readNodesIfAllowed({ IncludeLines: true }),
   ]);
   const [health, nodes] = [valueOf(results[0]), valueOf(results[1])];
   const errors = results.flatMap((result) => (result.status === "rejected" ? problem(result.reason) : []));
-  const reports = (nodes ?? []).filter((node) => !isStandby(node)).flatMap((node) => node.Report ?? []);
   const conditions = mergeConditions(health?.Conditions ?? [], nodes);
   const allClear = errors.length > 0 ? note("No conditions were reported.") : emptyState("Nothing needs attention");
   const description = `What needs attention on ${nodes ? "every node" : "this server"}, and in all Regions of this account.`;
@@ -46,9 +45,9 @@ export async function statusPage() {
       ),
     nodes
       ? [
-          panel({ title: "Nodes" }, nodeTable(nodes)),
-          reports.some((report) => report.Backup) && backupPanel(nodes),
+          panel({ title: "Nodes", description: !nodes.some(isStandby) && NO_STANDBY }, nodeTable(nodes)),
           panel({ title: "Certificates", description: "The files in the configuration." }, certificateTable(nodes)),
+          nodes.filter((node) => node.Report).map(detailsPanel),
         ]
       : results[1].status === "fulfilled" && note(NO_NODES),
   );
@@ -72,64 +71,19 @@ function nodeTable(nodes) {
   );
 }
 
-/** Only the leader writes, so the newest of each time is the cluster's. @param {ClusterNode[]} nodes */
-function backupPanel(nodes) {
-  const backups = nodes.flatMap((node) => node.Report?.Backup ?? []);
-  const journals = nodes.filter((node) => !isStandby(node)).flatMap((node) => node.Report?.Journal ?? []);
-  const standbys = nodes.filter(isStandby);
-  const last = Math.max(...backups.map((backup) => backup.LastBackup ?? 0));
-  const [{ Checked, RestorableUntil }] = backups.toSorted((a, b) => (b.Checked ?? 0) - (a.Checked ?? 0));
-  const restorable = [
-    RestorableUntil ? dateTime(RestorableUntil) : status("danger", "Nothing"),
-    h("small", {}, "checked ", relativeTime(Checked)),
-  ];
-  const writer = journals.find((journal) => journal.LagMilliseconds !== undefined);
-  const copied = writer && [lagText(writer.LagMilliseconds ?? 0), h("small", {}, `mode ${writer.Mode}`)];
-  const lastFile = Math.max(0, ...journals.map((journal) => journal.LastFile ?? 0));
-  const sharesDisk = backups.some((backup) => backup.SharesDisk);
-  return panel(
-    { title: "Backups" },
-    properties(
-      ["Last backup", last ? h("span", {}, moment(last)) : status("warning", "None yet")],
-      ["Restorable up to", Checked ? h("span", {}, restorable) : muted("Not checked yet")],
-      [
-        "Journal lag",
-        h("span", {}, journals.length > 0 ? copied || status("danger", "No node writes it") : "No journal"),
-      ],
-      lastFile > 0 && ["Last journal file", h("span", {}, moment(lastFile))],
-      ["Only at this site", onlyHere(writer ?? journals.at(0), sharesDisk)],
-      standbys.length > 0 && ["Standby lag", h("span", {}, standbys.map(standbyLag))],
-      ["Target", lines([...new Set(backups.map((backup) => backup.Target))].map(mono))],
-    ),
-    journals.length > 0 && note(standbys.length > 0 ? STANDBY_LAG : NO_STANDBY),
+/** Shows the lines that `strongroom status` prints on that node. @param {ClusterNode} node */
+function detailsPanel(node) {
+  const title = node.Name ? `${isStandby(node) ? "Standby" : "Node"} ${node.Name}` : "Server";
+  const list = table(
+    title,
+    [
+      ["Subject", ({ Label, Detail }) => h(Detail ? "small" : "strong", {}, Label), "nowrap"],
+      ["Status", ({ Text }) => withCode(Text)],
+    ],
+    node.Lines ?? [],
+    note("Its details are unknown, because it did not report them."),
   );
-}
-
-/**
- * The line "only here" of `strongroom status`.
- * @param {{ UncopiedKeys?: number } | undefined} journal
- * @param {boolean} sharesDisk
- */
-function onlyHere(journal, sharesDisk) {
-  if (!journal) {
-    return sharesDisk ? "Every key, because the backups share the data's disk" : "Every change since the last backup";
-  }
-  const uncopied = journal.UncopiedKeys;
-  if (sharesDisk) return "Every key, because the journal shares the data's disk";
-  if (uncopied === undefined) return muted("Unknown");
-  return count(uncopied, "new key, rotation or secret value", "new keys, rotations and secret values");
-}
-
-/** @param {ClusterNode} standby */
-function standbyLag({ Name, Report }) {
-  const lag = Report?.Journal?.LagMilliseconds;
-  return [lag === undefined ? status("warning", "Unknown") : lagText(lag), h("small", {}, Name)];
-}
-
-/** The server's count ends at 24 days. @param {number} milliseconds */
-function lagText(milliseconds) {
-  const seconds = milliseconds / 1000;
-  return seconds > DAY_SECONDS ? "More than a day" : `${number(seconds)} s`;
+  return panel({ title, description: isStandby(node) && STANDBY_LAG }, list);
 }
 
 /** @param {ClusterNode[]} nodes */

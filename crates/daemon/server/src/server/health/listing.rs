@@ -1,7 +1,7 @@
 //! The conditions as `strongroom status` lists them.
 
 use serde::{Deserialize, Serialize};
-use strongroom_health::{Finding, Severity};
+use strongroom_health::{Condition, Finding, Severity};
 
 /// The most occurrences of one condition that are listed or logged.
 pub(super) const LISTED_MAX: usize = 20;
@@ -21,6 +21,16 @@ pub struct ListedFinding {
     /// The node that reports it; present only with `--all`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
+}
+
+impl ListedFinding {
+    /// Returns the finding that stands for the conditions of a node that does not answer.
+    pub fn unreported() -> Self {
+        Self::from(&Condition::NodeUnreachable.found(
+            "the node did not report its conditions",
+            "start, unseal or upgrade it; run `strongroom status` there",
+        ))
+    }
 }
 
 impl From<&Finding> for ListedFinding {
