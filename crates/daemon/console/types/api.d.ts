@@ -180,13 +180,10 @@ interface ClusterNode {
   Role?: string;
   State: string;
   Version?: string;
-  /** Absent if the node did not answer. */
-  Report?: {
-    Conditions: HealthCondition[];
-    Backup?: { Target: string; LastBackup?: number; Checked?: number; RestorableUntil?: number; SharesDisk: boolean };
-    Journal?: { Mode: string; LastFile?: number; LagMilliseconds?: number; UncopiedKeys?: number };
-    Certificates: { File: string; Usage: string; Expires: number }[];
-  };
+  /** Absent for a node that has not joined yet. */
+  Report?: { Conditions: HealthCondition[]; Certificates: { File: string; Usage: string; Expires: number }[] };
+  /** The lines of `strongroom status`, if they were requested and the node answered. */
+  Lines?: { Label: string; Text: string; Detail: boolean }[];
 }
 
 interface Trail {
@@ -472,6 +469,7 @@ interface User extends Identity {
 
 interface Group extends Identity {
   GroupName: string;
+  GroupId: string;
 }
 
 interface ManagedPolicy {
@@ -650,16 +648,10 @@ interface Responses {
   };
   "iam:DeactivateMFADevice": object;
   "iam:DeleteAccessKey": object;
-  "iam:DeleteGroup": object;
   "iam:DeleteGroupPolicy": object;
-  "iam:DeleteLoginProfile": object;
   "iam:DeletePolicy": object;
   "iam:DeletePolicyVersion": object;
-  "iam:DeleteRole": object;
   "iam:DeleteRolePolicy": object;
-  "iam:DeleteSSHPublicKey": object;
-  "iam:DeleteSigningCertificate": object;
-  "iam:DeleteUser": object;
   "iam:DeleteUserPolicy": object;
   "iam:DeleteVirtualMFADevice": object;
   "iam:DetachGroupPolicy": object;
@@ -669,7 +661,6 @@ interface Responses {
   "iam:GetAccessKeyLastUsed": { AccessKeyLastUsed?: { LastUsedDate?: string } };
   "iam:GetGroup": { Group: Group; Users: User[] };
   "iam:GetGroupPolicy": { PolicyDocument: string };
-  "iam:GetLoginProfile": object;
   "iam:GetPolicy": { Policy: ManagedPolicy };
   "iam:GetPolicyVersion": { PolicyVersion: { Document: string } };
   "iam:GetRole": { Role: Role };
@@ -688,22 +679,17 @@ interface Responses {
   "iam:ListGroupPolicies": { PolicyNames: string[] };
   "iam:ListGroups": { Groups: Group[] };
   "iam:ListGroupsForUser": { Groups: { GroupName: string }[] };
-  "iam:ListInstanceProfilesForRole": { InstanceProfiles: { InstanceProfileName: string }[] };
   "iam:ListMFADevices": { MFADevices: { SerialNumber: string; EnableDate: string }[] };
   "iam:ListPolicies": { Policies: ManagedPolicy[] };
   "iam:ListPolicyVersions": { Versions: PolicyVersion[] };
   "iam:ListRolePolicies": { PolicyNames: string[] };
   "iam:ListRoles": { Roles: Role[] };
-  "iam:ListSSHPublicKeys": { SSHPublicKeys: { SSHPublicKeyId: string }[] };
   "iam:ListSigningCertificates": { Certificates: { CertificateId: string; CertificateBody: string; Status: string }[] };
   "iam:ListUserPolicies": { PolicyNames: string[] };
   "iam:ListUsers": { Users: User[] };
   "iam:PutGroupPolicy": object;
-  "iam:PutRolePermissionsBoundary": object;
   "iam:PutRolePolicy": object;
-  "iam:PutUserPermissionsBoundary": object;
   "iam:PutUserPolicy": object;
-  "iam:RemoveRoleFromInstanceProfile": object;
   "iam:RemoveUserFromGroup": object;
   "iam:UpdateAccessKey": object;
   "iam:UpdateAssumeRolePolicy": object;
@@ -789,6 +775,7 @@ interface Responses {
   "ssm:RemoveTagsFromResource": object;
   "ssm:UnlabelParameterVersion": object;
   "strongroom:AllowAccess": AccessChange;
+  "strongroom:ApplyIamChange": { Orphaned?: HeldPermission[]; Notes: string[] };
   "strongroom:CheckPolicy": { Warnings: string[] };
   "strongroom:DescribeClusterStatus": { Nodes: ClusterNode[] };
   "strongroom:DescribeHealth": { Conditions: HealthCondition[] };
@@ -821,6 +808,14 @@ interface Responses {
   "strongroom:ListIdentityProviders": { Providers: IdentityProvider[] };
   "strongroom:ListIssuedCertificates": { Certificates: IssuedCertificate[]; NextMarker?: string };
   "strongroom:ListKeyDependents": KeyDependents;
+  "strongroom:ListLeftBehind": {
+    Values: { Type: string; Name: string; Arn: string; Region: string; Time: number }[];
+    ValuesExamined: string;
+    Access: { What: string; Of: string; OfType?: "user" | "group" | "role"; Time: number }[];
+    AccessExamined: string;
+    IncompleteReasons: string[];
+    Notes: string[];
+  };
   "strongroom:ListOwnNames": { Names: string[]; PlannedDeletions?: { Name: string; DeletionDate: number }[] };
   "strongroom:ListPrincipals": { Principals: PrincipalSummary[]; NamesOnly?: boolean };
   "strongroom:ListResourceUses": Responses["strongroom:SearchEvents"];
@@ -832,7 +827,7 @@ interface Responses {
     Undetermined: UnusedPermission[];
     NextMarker?: string;
   };
-  "strongroom:RemovePrincipal": { Holdings: string[]; Orphaned?: HeldPermission[]; Notes: string[] };
+  "strongroom:RemovePrincipal": { Created: number; Holdings: string[]; Orphaned?: HeldPermission[]; Notes: string[] };
   "strongroom:ReplaceKey": {
     KeyArn: string;
     SuccessorArn?: string;
@@ -844,7 +839,6 @@ interface Responses {
   "strongroom:RevokeAccess": AccessChange;
   "strongroom:RevokeAccessKey": { Notes: string[] };
   "strongroom:RevokeSessions": { Notes: string[] };
-  "strongroom:SettleShares": { Orphaned?: HeldPermission[] };
   "strongroom:SearchEvents": {
     Uses?: ResourceUse[];
     Events: AuditEvent[];

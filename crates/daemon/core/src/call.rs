@@ -153,6 +153,7 @@ pub(crate) struct Trail {
     committed: bool,
     unseen: bool,
     denial: Option<NotedDenial>,
+    rehearsed: Option<Box<Changes>>,
 }
 
 /// Why the policies denied a call.
@@ -424,6 +425,7 @@ impl<'c> Call<'c> {
         guard: impl Future<Output = Result<G, Failure>>,
     ) -> Result<(), Failure> {
         if self.is_dry_run {
+            self.trail().rehearsed = Some(Box::new(changes));
             return guard.await.map(drop);
         }
         let changes = match gate::examine(self.core, changes)? {
@@ -477,6 +479,11 @@ impl<'c> Call<'c> {
         let signers = request.signers.iter().map(|name| name.as_str().into());
         self.note_additional("approvedBy", Value::List(signers.collect()));
         Ok(approval.consume(changes))
+    }
+
+    /// Takes the changes that a dry run would have committed, if it had any.
+    pub fn take_rehearsed(&self) -> Option<Changes> {
+        self.trail().rehearsed.take().map(|changes| *changes)
     }
 
     /// Returns whether the audit record has been committed with a change.

@@ -23,7 +23,7 @@ pub use managed::{Managed, account_policy, managed_with_arn, policy_with_arn, re
 pub(crate) use policies::Reader;
 pub use policies::{
     CallerPolicies, Document, Holder, Named, Policies, PolicyName, documents_of,
-    documents_of_group, documents_of_role, documents_of_user, policies_of,
+    documents_of_group, documents_of_role, documents_of_user, policies_after, policies_of,
 };
 pub use principals::{
     Bound, bind, bind_or_name, bound, federated_user_arn, group_arn, iam_arn, policy_arn,

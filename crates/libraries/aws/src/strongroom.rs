@@ -6,6 +6,7 @@ mod dependents;
 pub mod explanation;
 mod hsm_keys;
 mod keys;
+mod left_behind;
 mod protection;
 mod providers;
 mod replacement;
@@ -17,6 +18,7 @@ pub use allow::*;
 pub use dependents::*;
 pub use hsm_keys::*;
 pub use keys::*;
+pub use left_behind::*;
 pub use protection::*;
 pub use providers::*;
 pub use replacement::*;
@@ -389,6 +391,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<GroupMemberRequest, GroupMemberResponse>("AddGroupMember"),
     OperationModel::new::<AddPrincipalRequest, AddPrincipalResponse>("AddPrincipal"),
     OperationModel::new::<AllowAccessRequest, ChangeAccessResponse>("AllowAccess"),
+    OperationModel::new::<ApplyIamChangeRequest, ApplyIamChangeResponse>("ApplyIamChange"),
     OperationModel::new::<CheckPolicyRequest, CheckPolicyResponse>("CheckPolicy"),
     OperationModel::new::<DescribeOwnAccessRequest, DescribeOwnAccessResponse>("DescribeOwnAccess"),
     OperationModel::new::<ExplainOwnDenialRequest, ExplainOwnDenialResponse>("ExplainOwnDenial"),
@@ -396,6 +399,7 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<ListEffectiveAccessRequest, ListEffectiveAccessResponse>(
         "ListEffectiveAccess",
     ),
+    OperationModel::new::<ListLeftBehindRequest, ListLeftBehindResponse>("ListLeftBehind"),
     OperationModel::new::<ListPrincipalsRequest, ListPrincipalsResponse>("ListPrincipals"),
     OperationModel::new::<ListResourceUsesRequest, SearchEventsResponse>("ListResourceUses"),
     OperationModel::new::<ListUnusedAccessRequest, ListUnusedAccessResponse>("ListUnusedAccess"),
@@ -404,5 +408,4 @@ pub const OPERATIONS: &[OperationModel] = &[
     OperationModel::new::<RevokeAccessRequest, ChangeAccessResponse>("RevokeAccess"),
     OperationModel::new::<RevokeAccessKeyRequest, RevokeAccessKeyResponse>("RevokeAccessKey"),
     OperationModel::new::<RevokeSessionsRequest, RevokeSessionsResponse>("RevokeSessions"),
-    OperationModel::new::<SettleSharesRequest, SettleSharesResponse>("SettleShares"),
 ];

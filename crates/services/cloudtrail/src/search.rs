@@ -58,6 +58,14 @@ const RESOLVING_PAGE_SIZE: usize = 200;
 pub type CurrentSynonyms =
     for<'c> fn(&'c Call<'c>, &'c str) -> Task<'c, Result<Vec<String>, Failure>>;
 
+/// How far back a search can go.
+#[derive(Clone, Copy)]
+enum Reach {
+    /// As far as LookupEvents.
+    History,
+    WholeLog,
+}
+
 /// Rejects filters that cannot match any event.
 pub fn check(input: &SearchEventsRequest) -> Result<(), Refusal> {
     check_attribute(input.lookup_attribute.as_ref())?;
@@ -83,6 +91,30 @@ pub async fn page(
     input: &SearchEventsRequest,
     current: CurrentSynonyms,
 ) -> Result<SearchEventsResponse, Failure> {
+    // A permission that is needed once a year must not look unused.
+    let reach = match is_summary(input) {
+        true => Reach::WholeLog,
+        false => Reach::History,
+    };
+    page_within(reach, call, input, current).await
+}
+
+/// As [`page`], for a filter that names no resource. It also finds the events that are too old for
+/// the event history.
+pub async fn page_of_whole_log(
+    call: &Call<'_>,
+    input: &SearchEventsRequest,
+) -> Result<SearchEventsResponse, Failure> {
+    let current: CurrentSynonyms = |_, _| Box::pin(async { Ok(Vec::new()) });
+    page_within(Reach::WholeLog, call, input, current).await
+}
+
+async fn page_within(
+    reach: Reach,
+    call: &Call<'_>,
+    input: &SearchEventsRequest,
+    current: CurrentSynonyms,
+) -> Result<SearchEventsResponse, Failure> {
     // Its log lacks all calls of the main site, so every permission would look unused.
     if let Some(following) = call.core.records.following() {
         return Err(standby::refusal(following));
@@ -101,7 +133,7 @@ pub async fn page(
         pruned_before: None,
         uses: Uses::default(),
     };
-    let Query { start, end, .. } = search.query(input);
+    let Query { start, end, .. } = search.query(input, reach);
     let lacks_standby = archived::server_lacks_standby(call.core, start, end)?;
     search
         .gaps
@@ -118,7 +150,7 @@ pub async fn page(
         Some(marker) => Some(search.resume(marker.as_str())?),
         None => {
             search.resolve(current).await?;
-            search.follow_sessions(&search.query(input)).await?;
+            search.follow_sessions(&search.query(input, reach)).await?;
             None
         }
     };
@@ -127,7 +159,7 @@ pub async fn page(
         .and_then(|EventPageSize(count)| usize::try_from(count).ok());
     let limit = limit.unwrap_or(RESULTS_MAX);
     let (mut found, mut next) = search
-        .read(search.query_with_totals(input), position, limit)
+        .read(search.query_with_totals(input, reach), position, limit)
         .await?;
     if is_summary(input) {
         return Ok(SearchEventsResponse {
@@ -140,12 +172,12 @@ pub async fn page(
         let known = search.filter.synonyms.names().count();
         let concerned_hsm = search.filter.synonyms.concerns_hsm;
         search.learn(&mut found);
-        search.judge_names(search.query(input).start).await?;
+        search.judge_names(start).await?;
         if search.filter.synonyms.names().count() > known
             || search.filter.synonyms.concerns_hsm != concerned_hsm
         {
             (found, next) = search
-                .read(search.query_with_totals(input), position, limit)
+                .read(search.query_with_totals(input, reach), position, limit)
                 .await?;
         }
         if found.is_empty() {
@@ -328,25 +360,23 @@ impl Search<'_> {
         self.filter.synonyms.names().count() > known
     }
 
-    fn query(&self, input: &SearchEventsRequest) -> Query {
+    fn query(&self, input: &SearchEventsRequest, reach: Reach) -> Query {
         let start = input.start_time.map(|EventTime(time)| time);
         let end = input.end_time.map(|EventTime(time)| time);
         let mut query = query_between(self.call, input.lookup_attribute.as_ref(), start, end);
-        let is_summary = is_summary(input);
-        // A permission that is needed once a year must not look unused.
-        if is_summary {
+        if matches!(reach, Reach::WholeLog) {
             query.start = start.unwrap_or(UnixMillis(0));
         }
         query.filter = Some(Filter {
-            is_summary,
+            is_summary: is_summary(input),
             ..self.filter.clone()
         });
         query
     }
 
     /// Returns the query for the events of the answer, which include late totals of an HSM's uses.
-    fn query_with_totals(&self, input: &SearchEventsRequest) -> Query {
-        let mut query = self.query(input);
+    fn query_with_totals(&self, input: &SearchEventsRequest, reach: Reach) -> Query {
+        let mut query = self.query(input, reach);
         if let Some(filter) = &mut query.filter {
             query.end = filter.include_late_totals(query.end);
         }

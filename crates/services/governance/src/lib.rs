@@ -88,6 +88,8 @@ pub static DEFINITION: Definition = Definition {
         ("ProtectKey", Withdrawal),
         ("UnprotectCluster", Ordinary),
         ("UnprotectKey", Ordinary),
+        // Its call of IAM has a priority of its own.
+        ("ApplyIamChange", Withdrawal),
         ("ApproveRequest", Ordinary),
         ("ReEncryptParameter", Ordinary),
         ("ReplaceKey", Ordinary),
@@ -123,6 +125,7 @@ table! {
     "AddGroupMember" json::<allow::membership::AddGroupMember>, Account ["strongroom:AddGroupMember"], Mutation => [harms::GIVEN];
     "AddPrincipal" json::<allow::creation::AddPrincipal>, Account ["strongroom:AddPrincipal"], Mutation => [harms::GIVEN];
     "AllowAccess" json::<allow::change::AllowAccess>, Named(OWNED) ["strongroom:AllowAccess", "strongroom:ShareAccess"], Mutation => [harms::GIVEN];
+    "ApplyIamChange" json::<allow::iam_change::ApplyIamChange>, Nothing [], Mutation => [];
     "ApproveRequest" json::<protection::requests::ApproveRequest>, Account ["strongroom:ApproveRequest"], Mutation => [];
     "CheckPolicy" json::<check_policy::CheckPolicy>, Nothing [], Read;
     "ConfirmKeyLoss" json::<confirm_key_loss::ConfirmKeyLoss>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation => [harms::LOSS_CONFIRMED];
@@ -144,6 +147,7 @@ table! {
     "ListIdentityProviders" json::<list_identity_providers::ListIdentityProviders>, Account ["iam:ListOpenIDConnectProviders"], Read;
     "ListIssuedCertificates" json::<inventory::ListIssuedCertificates>, Named("the certificate authority") ["strongroom:ListIssuedCertificates"], Read;
     "ListKeyDependents" json::<list_key_dependents::ListKeyDependents>, Named("the key") ["kms:DescribeKey"], Read;
+    "ListLeftBehind" json::<allow::left_behind::ListLeftBehind>, Account ["cloudtrail:LookupEvents"], Read;
     "ListOwnNames" json::<allow::own::ListOwnNames>, Nothing [], Read;
     "ListPrincipals" json::<allow::listing::ListPrincipals>, Named(OWNED) ["strongroom:ListPrincipals", "strongroom:ShareAccess"], Read;
     "ListProtectedResources" json::<protection::ListProtectedResources>, Account ["strongroom:ListProtectedResources"], Read;
@@ -154,14 +158,13 @@ table! {
     "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [harm::ROUTINE_REACH];
     "RemoveGroupMember" json::<allow::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
-    "RemovePrincipal" json::<allow::removal::RemovePrincipal>, Account ["strongroom:RemovePrincipal"], Mutation => [harms::TAKEN];
+    "RemovePrincipal" json::<allow::removal::RemovePrincipal>, Named("the account; or else the user, group or role") ["strongroom:RemovePrincipal", "iam:DeleteUser", "iam:DeleteGroup", "iam:DeleteRole"], Mutation => [harms::TAKEN];
     "ReplaceKey" json::<replacement::ReplaceKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [];
     "RevokeAccess" json::<allow::change::RevokeAccess>, Named(OWNED) ["strongroom:RevokeAccess", "strongroom:ShareAccess"], Mutation => [harms::TAKEN];
     "RevokeAccessKey" json::<allow::sessions::revocation::RevokeAccessKey>, Named("the user") ["iam:DeleteAccessKey", "iam:UpdateAccessKey"], Mutation => [harms::TAKEN];
     "RevokeSessions" json::<allow::sessions::revocation::RevokeSessions>, Named("the user; the role") ["iam:DeleteAccessKey", "iam:PutRolePolicy"], Mutation => [harms::TAKEN];
     "SearchEvents" json::<search_events::SearchEvents>, Account ["cloudtrail:LookupEvents"], Read;
     "SearchKeys" json::<search_keys::SearchKeys>, Account ["kms:ListKeys"], Read;
-    "SettleShares" json::<allow::succession::SettleShares>, Named("the user, group or role") ["iam:DeleteUser", "iam:DeleteRole", "iam:RemoveUserFromGroup"], Mutation => [];
     "UnprotectCluster" json::<UnprotectCluster>, Named("the cluster") ["cloudhsm:ModifyCluster"], Mutation => [harms::PROTECTION_ENDED];
     "UnprotectKey" json::<UnprotectKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [harms::PROTECTION_ENDED];
     "UpdateApprovers" json::<protection::approvers::UpdateApprovers>, Account ["strongroom:UpdateApprovers"], Mutation => [harms::APPROVERS_CHANGED];
@@ -181,6 +184,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("AddGroupMember", OF_TEAMS),
     ("AddPrincipal", OF_TEAMS),
     ("AllowAccess", OF_TEAMS),
+    ("ApplyIamChange", OF_TEAMS),
     ("ApproveRequest", OF_PROTECTION),
     ("CheckPolicy", OF_TEAMS),
     (
@@ -229,6 +233,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "ListKeyDependents",
         "AWS has no such operation. See [Dependents](../../operations/key-inventory.md#find-what-depends-on-a-key).",
     ),
+    ("ListLeftBehind", OF_TEAMS),
     ("ListOwnNames", OF_TEAMS),
     ("ListPrincipals", OF_TEAMS),
     ("ListProtectedResources", OF_PROTECTION),
@@ -255,7 +260,6 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "SearchKeys",
         "AWS has no such operation. See [Key inventory](../../operations/key-inventory.md#api).",
     ),
-    ("SettleShares", OF_TEAMS),
     ("UnprotectCluster", OF_PROTECTION),
     ("UnprotectKey", OF_PROTECTION),
     ("UpdateApprovers", OF_PROTECTION),

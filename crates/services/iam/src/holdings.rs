@@ -48,7 +48,14 @@ pub fn of_user(call: &Call<'_>, user: &UserRecord) -> Result<Vec<Belonging>, Fai
     Ok(all)
 }
 
-/// Refuses to delete a role that is in an instance profile. Errors: DeleteConflict.
-pub async fn require_no_profile(call: &Call<'_>, role: &RoleRecord) -> Result<(), Failure> {
-    instance_profiles::require_in_none(call, role).await
+/// Returns the names of the instance profiles that `role` is in.
+pub async fn instance_profiles_of(
+    call: &Call<'_>,
+    role: &RoleRecord,
+) -> Result<Vec<String>, Failure> {
+    let profiles = instance_profiles::of_role(call, &role.entity.id).await?;
+    let names = profiles
+        .iter()
+        .map(|profile| profile.instance_profile_name.as_str().to_owned());
+    Ok(names.collect())
 }

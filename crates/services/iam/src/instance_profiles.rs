@@ -177,7 +177,7 @@ impl ByRole {
 
 /// The instance profiles that the role with this unique id is in, as lists show them. Looks at every profile of the
 /// account.
-async fn of_role(call: &Call<'_>, role: &str) -> Result<Vec<InstanceProfile>, Failure> {
+pub(super) async fn of_role(call: &Call<'_>, role: &str) -> Result<Vec<InstanceProfile>, Failure> {
     ByRole::read(call).await?.of(call, role)
 }
 

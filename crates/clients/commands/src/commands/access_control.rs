@@ -12,7 +12,7 @@ mod uses;
 
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};
-use strongroom_aws::strongroom::{Text, TextList};
+use strongroom_aws::strongroom::{LOCKOUT_REFUSAL, Text, TextList};
 use strongroom_http_client::RequestError;
 
 use crate::api_client::{ApiClient, Asked, unexpected};
@@ -29,6 +29,10 @@ pub(super) fn call<Response: Shape>(
 ) -> Result<Response, BoxError> {
     match api_client.try_call(operation, &to_json(request)?) {
         Ok(output) => shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected()),
+        Err(RequestError::Refused { message, .. }) if message.starts_with(LOCKOUT_REFUSAL) => {
+            let command = "strongroom user add NAME --administrator";
+            Err(format!("{}\n  to add one: {command}", printable(&message)).into())
+        }
         // These messages include their remedy.
         Err(RequestError::Refused { code, message })
             if message.ends_with("Nothing was changed.")

@@ -13,10 +13,10 @@ const FOLDER_OPERATIONS: [&str; 7] = [
     "AddGroupMember",
     "AddPrincipal",
     "AllowAccess",
+    "ApplyIamChange",
     "RemoveGroupMember",
     "RemovePrincipal",
     "RevokeAccess",
-    "SettleShares",
 ];
 /// What follows the slash at the end of a folder's name.
 const WILDCARD: &str = "*";

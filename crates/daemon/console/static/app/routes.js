@@ -118,6 +118,7 @@ const VIEWS = {
   "authorities/*": async (id) => (await import("../views/authorities.js")).authorityPage(id),
   users: async () => (await import("../views/iam/users.js")).userList(),
   "users/*": async (id) => (await import("../views/iam/users.js")).userPage(id),
+  "users/*/left-behind": async (id) => (await import("../views/iam/left-behind.js")).leftBehindPage(id),
   "users/*/policy": async (id) => (await import("../views/iam/edit-policy.js")).inlinePolicyPage("User", id),
   groups: async () => (await import("../views/iam/groups.js")).groupList(),
   "groups/*": async (id) => (await import("../views/iam/groups.js")).groupPage(id),

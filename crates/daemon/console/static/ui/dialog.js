@@ -1,8 +1,6 @@
 // Modal dialogs, and the dialog that confirms a change.
 
 import { cliCommand } from "../api/cli.js";
-import { call } from "../api/client.js";
-import { endDisallowedSessions } from "../api/sessions.js";
 import { reload, route } from "../app/router.js";
 import { button, iconButton, submitButton } from "./buttons.js";
 import { codeBlock, disclosure } from "./content.js";
@@ -91,13 +89,14 @@ export function confirmChange({ title, content, confirm, variant, changes, check
       async submit() {
         const requests = changes();
         await check?.();
-        for (const change of requests) await shares.settle(change);
         let response, warning;
         if (send) warning = await send(region);
         else {
-          for (const { operation, input } of requests) response = await call(operation, input, region);
-          const remaining = (await Promise.all(requests.map(endDisallowedSessions))).join(" ").trim();
-          if (remaining) warning = `${success} ${remaining}`;
+          for (const change of requests) {
+            const sent = await shares.send(change, region);
+            response = sent.response;
+            if (sent.notes.length > 0) warning = [warning ?? success, ...sent.notes].join(" ");
+          }
         }
         dialog.close();
         then(response);

@@ -1,14 +1,12 @@
 // Asks what becomes of the permissions that an owner shared, before a change ends that ownership.
 
+import { guardedRequest, sendChange } from "../api/changes.js";
 import { call } from "../api/client.js";
-import { optional } from "../api/error.js";
-import { awaitsUpgrade } from "../api/sessions.js";
+import { hasCode } from "../api/error.js";
 import { notice } from "./content.js";
 import { fill, h } from "./dom.js";
 import { field, input, select } from "./fields.js";
 import { InputError } from "./problem.js";
-
-const ACCESS_POLICY = "strongroom-access";
 
 /** Returns the fields of that choice, which stay hidden until there are such permissions. */
 export function sharesChoice() {
@@ -40,37 +38,22 @@ export function sharesChoice() {
   }
 
   /**
-   * Applies the choice before `change`, a call of IAM, which would leave the permissions. Throws if one is needed.
+   * Sends `change` with the choice. If the server refuses it for lack of one, this asks for it.
    * @param {Change} change
+   * @param {string} region
    */
-  async function settle(change) {
-    const loss = lossOf(change);
-    if (!loss) return;
-    const Shares = value();
-    const response = call("strongroom:SettleShares", { ...loss, Shares, DryRun: !Shares });
-    // Without a choice, IAM's own denial says more.
-    const answer = await (Shares ? response : optional(response, /^AccessDenied/)).catch((error) => {
-      if (Shares || !awaitsUpgrade(error)) throw error;
-    });
-    if (!answer?.Orphaned) return;
-    show(answer.Orphaned);
-    throw new InputError("Nothing was changed", "Choose what becomes of the shared permissions, and confirm again.");
+  async function send(change, region) {
+    const [Shares, request] = [value(), guardedRequest(change)];
+    try {
+      return await sendChange(change, { region, Shares });
+    } catch (error) {
+      if (Shares || !request || !hasCode(error, /^Conflict/)) throw error;
+      const plan = await call("strongroom:ApplyIamChange", { ...request, DryRun: true }, region).catch(() => undefined);
+      if (!plan?.Orphaned) throw error;
+      show(plan.Orphaned);
+      throw new InputError("Nothing was changed", "Choose what becomes of the shared permissions, and confirm again.");
+    }
   }
 
-  return { element, show, value, settle };
-}
-
-/**
- * Describes a call of IAM for SettleShares, if it can end an ownership.
- * @param {Change} change
- */
-function lossOf({ operation, input: request }) {
-  if (operation === "iam:RemoveUserFromGroup") {
-    return { Principal: `user/${request.UserName}`, Group: request.GroupName };
-  }
-  const [, kind, policy] = /^iam:(?:Delete|Put)(User|Group|Role)(Policy)?$/.exec(operation) ?? [];
-  if (!kind || (policy && String(request.PolicyName).toLowerCase() !== ACCESS_POLICY)) return undefined;
-  // IAM deletes only an empty group.
-  if (!policy && kind === "Group") return undefined;
-  return { Principal: `${kind.toLowerCase()}/${request[`${kind}Name`]}`, PolicyOnly: Boolean(policy) };
+  return { element, show, value, send };
 }

@@ -128,6 +128,24 @@ pub fn policies_of(records: &Repository, caller: &Caller) -> Result<CallerPolici
     Ok(CallerPolicies { guardrail, own })
 }
 
+/// Returns the policies that `caller` will have once the entities `written` in its account are
+/// committed. They must never authorize a request.
+pub fn policies_after(
+    records: &Repository,
+    caller: &Caller,
+    written: &Uncommitted,
+) -> Result<Policies<Named>, Failure> {
+    let reader = Reader {
+        uncommitted: Some(written),
+        ..Reader::of(records, caller)
+    };
+    match &caller.identity {
+        Identity::User(user) => reader.user(written.user_after(user)),
+        Identity::Role(role, _) => reader.role(written.role_after(role)),
+        _ => reader.caller(caller),
+    }
+}
+
 /// Returns the documents of `caller`'s policies, in the order of [`policies_of`].
 pub fn documents_of(records: &Repository, caller: &Caller) -> Result<Policies<Document>, Failure> {
     Reader::of(records, caller).caller(caller)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Group, ManagedPolicy, Role, User};
 use crate::failure::Failure;
-use crate::storage::records::{PolicyReference, Stored};
+use crate::storage::records::{GroupRecord, PoliciesRecord, PolicyReference, Stored};
 use crate::storage::repository::{Changes, EntityRecord};
 
 /// Entities of one account that stand in for the stored ones. The default replaces none.
@@ -25,6 +25,36 @@ impl Uncommitted {
             roles: load_all(changes, Role::load)?,
             policies: load_all(changes, ManagedPolicy::load)?,
         })
+    }
+
+    /// Returns `group` without its policies, which is the effect of its deletion on its members.
+    pub fn emptying(group: &GroupRecord) -> Self {
+        let emptied = Group {
+            version: 0,
+            record: GroupRecord {
+                policies: PoliciesRecord::default(),
+                ..group.clone()
+            },
+            inline: Vec::new(),
+        };
+        Self {
+            groups: vec![Arc::new(emptied)],
+            ..Self::default()
+        }
+    }
+
+    /// Returns the user that replaces `stored`, or else `stored` itself.
+    pub fn user_after<'u>(&'u self, stored: &'u Arc<User>) -> &'u Arc<User> {
+        let (id, mut users) = (&stored.record.entity.id, self.users.iter());
+        let written = users.find(|user| user.record.entity.id == *id);
+        written.unwrap_or(stored)
+    }
+
+    /// Returns the role that replaces `stored`, or else `stored` itself.
+    pub fn role_after<'r>(&'r self, stored: &'r Arc<Role>) -> &'r Arc<Role> {
+        let (id, mut roles) = (&stored.record.entity.id, self.roles.iter());
+        let written = roles.find(|role| role.record.entity.id == *id);
+        written.unwrap_or(stored)
     }
 
     pub(super) fn group(&self, id: &str) -> Option<Arc<Group>> {

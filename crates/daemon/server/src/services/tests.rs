@@ -68,7 +68,7 @@ fn every_row_needs_the_action_of_its_name() {
             (ResourceKind::Nothing, []) => {}
             // ListUnusedAccess combines the answers of these two operations.
             (ResourceKind::Account, ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"]) => {}
-            // SearchEvents returns the same events as LookupEvents.
+            // SearchEvents and ListLeftBehind report the same events as LookupEvents.
             (ResourceKind::Account, ["cloudtrail:LookupEvents"]) => {}
             // SearchKeys and GetKeyReport authorize each property of a key separately.
             (ResourceKind::Account, ["kms:ListKeys"]) => {}
@@ -90,8 +90,6 @@ fn every_row_needs_the_action_of_its_name() {
             // A caller who can delete an access key, or deny a role everything, may also end the
             // sessions of that key or role.
             (ResourceKind::Named(_), ["iam:DeleteAccessKey", _]) => {}
-            // SettleShares prepares a call of DeleteUser or DeleteRole.
-            (ResourceKind::Named(_), ["iam:DeleteUser", "iam:DeleteRole", _]) => {}
             // ListSpaces needs this action, because ListObjects names the spaces too.
             (ResourceKind::Account, ["kmip:ListObjects"]) => {}
             (ResourceKind::TwoKeys, ["kms:ReEncryptFrom", "kms:ReEncryptTo"]) => {}

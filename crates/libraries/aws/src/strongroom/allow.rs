@@ -381,12 +381,45 @@ structure! {
     }
 }
 
+/// Begins the refusal of a change after which nobody might administer the account.
+pub const LOCKOUT_REFUSAL: &str = "This could lock out the last administrator";
+
+enumeration!(IamOperation {
+    AddUserToGroup = "AddUserToGroup",
+    AttachGroupPolicy = "AttachGroupPolicy",
+    AttachRolePolicy = "AttachRolePolicy",
+    AttachUserPolicy = "AttachUserPolicy",
+    CreatePolicyVersion = "CreatePolicyVersion",
+    DeactivateMfaDevice = "DeactivateMFADevice",
+    DeleteAccessKey = "DeleteAccessKey",
+    DeleteGroupPolicy = "DeleteGroupPolicy",
+    DeleteRolePolicy = "DeleteRolePolicy",
+    DeleteUserPolicy = "DeleteUserPolicy",
+    DetachGroupPolicy = "DetachGroupPolicy",
+    DetachRolePolicy = "DetachRolePolicy",
+    DetachUserPolicy = "DetachUserPolicy",
+    PutGroupPolicy = "PutGroupPolicy",
+    PutRolePolicy = "PutRolePolicy",
+    PutUserPolicy = "PutUserPolicy",
+    RemoveUserFromGroup = "RemoveUserFromGroup",
+    UpdateAccessKey = "UpdateAccessKey",
+    UpdateAssumeRolePolicy = "UpdateAssumeRolePolicy",
+});
+
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    SettleSharesRequest {
-        principal: PrincipalName = "Principal", required;
-        group: PrincipalName = "Group";
-        is_policy_only: Switch = "PolicyOnly";
+    ApplyIamChangeRequest {
+        operation: IamOperation = "Operation", required;
+        user_name: PrincipalName = "UserName";
+        group_name: PrincipalName = "GroupName";
+        role_name: PrincipalName = "RoleName";
+        policy_arn: ResourceName = "PolicyArn";
+        policy_name: ResourceName = "PolicyName";
+        policy_document: PolicyText = "PolicyDocument";
+        is_default_version: Switch = "SetAsDefault";
+        access_key_id: ResourceName = "AccessKeyId";
+        status: ResourceName = "Status";
+        serial_number: ResourceName = "SerialNumber";
         shares: SharesChoice = "Shares";
         is_dry_run: Switch = "DryRun";
     }
@@ -394,9 +427,10 @@ structure! {
 
 structure! {
     #[derive(Clone, Debug, PartialEq, Eq)]
-    SettleSharesResponse {
+    ApplyIamChangeResponse {
         orphaned: HeldPermissionList = "Orphaned";
         settled: HeldPermissionList = "Settled";
+        notes: TextList = "Notes", required;
     }
 }
 
@@ -405,8 +439,6 @@ structure! {
     RevokeSessionsRequest {
         kind: HolderType = "Type", required;
         name: PrincipalName = "Name", required;
-        is_disallowed_only: Switch = "DisallowedOnly";
-        deleted_id: PrincipalName = "DeletedId";
     }
 }
 

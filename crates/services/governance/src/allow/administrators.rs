@@ -1,16 +1,24 @@
-//! Keeps an account from losing the last principal who can sign in and give permissions.
+//! Keeps an account from losing the last principal who can sign in and give permissions. It judges
+//! the account as a change would leave it, so the kind of change does not matter.
+
+mod sign_in;
+
+use std::sync::Arc;
 
 use strongroom_aws::error::KmsException;
-use strongroom_aws::strongroom::HolderType;
+use strongroom_aws::strongroom::{HolderType, LOCKOUT_REFUSAL};
 use strongroom_core::access::authorize::{ResourceRef, Verdict};
-use strongroom_core::failure::{Failure, refuse_with};
-use strongroom_core::identity::{self, Identity, documents_of, iam_arn};
+use strongroom_core::failure::{Failure, refuse_with, skip_damage};
+use strongroom_core::identity::ended_sessions::Source;
+use strongroom_core::identity::second_factors::serial_number;
+use strongroom_core::identity::{Identity, Role, Uncommitted, iam_arn, policies_after, role_arn};
 use strongroom_core::storage::records::UserRecord;
+use strongroom_core::storage::repository::DeviceName;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_iam::credential_report::Credentials;
 
 use super::holder::Holder;
-use super::iam::{Iam, PARTITION};
+use super::iam::{Iam, PARTITION, Step};
 use crate::explain::{Posed, Resource, caller_with_id};
 
 /// With these, a principal can make another administrator.
@@ -20,133 +28,217 @@ const POWERS: [&str; 3] = [
     "iam:CreateAccessKey",
 ];
 
-/// A change that takes permissions away.
-#[derive(Clone, Copy)]
-pub(super) enum Change<'c> {
-    None,
-    Removal(&'c Holder),
-    Departure { user: &'c Holder, group: &'c Holder },
+/// The effect of a change on an account. The default is no change.
+#[derive(Default)]
+pub(super) struct Change<'c> {
+    /// The users, groups, roles and policies that it replaces.
+    pub written: Uncommitted,
+    /// The unique ID of the user or role that it deletes.
+    deleted: Option<&'c str>,
+    /// The ID of the access key that it deletes or deactivates.
+    lost_key: Option<&'c str>,
+    /// The serial number of the MFA device that it deactivates.
+    lost_device: Option<&'c str>,
 }
 
-#[derive(PartialEq, Eq)]
+/// Who administers an account, from the worst to the best.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Administrators {
-    /// One is calling, or has an active access key.
-    CanSignIn,
     /// Only this many roles, whose identity provider may be gone or may admit no person.
     Roles(usize),
+    /// One has an active access key, or has signed in through a provider and is calling.
+    CanSignIn,
+}
+
+/// An account as a change would leave it.
+struct Outcome<'o> {
+    iam: &'o Iam<'o>,
+    change: &'o Change<'o>,
+}
+
+impl<'c> Change<'c> {
+    /// Rehearses a call of IAM, and fails as that call would.
+    pub(super) async fn of_step(iam: &Iam<'_>, step: &'c Step) -> Result<Self, Failure> {
+        let (written, Step(form)) = (iam.foresee(step).await?, step);
+        let is_activation = form.get("Status") == Some("Active");
+        Ok(Self {
+            written,
+            deleted: None,
+            lost_key: form.get("AccessKeyId").filter(|_| !is_activation),
+            lost_device: form.get("SerialNumber"),
+        })
+    }
+
+    pub(super) fn deleting(holder: &'c Holder) -> Self {
+        match holder {
+            Holder::Group(group) => Self {
+                written: Uncommitted::emptying(group),
+                ..Self::default()
+            },
+            Holder::User(_) | Holder::Role(_) => Self {
+                deleted: Some(holder.entity().id.as_str()),
+                ..Self::default()
+            },
+        }
+    }
 }
 
 /// Refuses `change` if it removes an administrator, and no other is known to be able to sign in.
-pub(super) async fn require_one_left(iam: &Iam<'_>, change: Change<'_>) -> Result<(), Failure> {
-    if matches!(iam.call.caller.identity, Identity::Root) || has_active_key(iam, None).await? {
+/// Call it under the account's lock.
+pub(super) async fn require_one_left(iam: &Iam<'_>, change: &Change<'_>) -> Result<(), Failure> {
+    // The damaged record of another principal must not prevent a revocation.
+    if skip_damage(locks_out(iam, change).await)? != Some(true) {
         return Ok(());
     }
-    let after = administrators(iam, change).await?;
-    if after == Administrators::CanSignIn || after == administrators(iam, Change::None).await? {
-        return Ok(());
-    }
-    let message = "This would remove the last administrator, so nothing was changed. \
-                   First add another: strongroom user add NAME --administrator";
+    let remedy = match change.lost_key {
+        Some(_) => "First create another access key, or add another administrator.",
+        None => "First add another administrator who has an access key.",
+    };
+    let message = format!("{LOCKOUT_REFUSAL}, so nothing was changed. {remedy}");
     Err(refuse_with(KmsException::Conflict, message))
 }
 
-async fn administrators(iam: &Iam<'_>, change: Change<'_>) -> Result<Administrators, Failure> {
-    let mut roles = Vec::new();
-    for holder in Holder::all(iam.call, HolderType::Role).await? {
-        aside().await;
-        if let Holder::Role(role) = &holder
-            && is_administrator(iam, &holder, change)?
-        {
-            let caller = &iam.call.caller;
-            if caller.person_id().is_none() && caller.unique_id() == role.entity.id {
-                return Ok(Administrators::CanSignIn);
-            }
-            let role = iam.call.core.records.role_with_id(&role.entity.id)?;
-            roles.extend(role.map(|role| Resource::Role(holder.arn(), role)));
-        }
+async fn locks_out(iam: &Iam<'_>, change: &Change<'_>) -> Result<bool, Failure> {
+    if matches!(iam.call.caller.identity, Identity::Root) {
+        return Ok(false);
     }
-    for holder in Holder::all(iam.call, HolderType::User).await? {
-        aside().await;
-        let mut has_power = is_administrator(iam, &holder, change)?;
-        for role in &roles {
-            let resource_ref = role.resource_ref();
-            has_power =
-                has_power || may_all(iam, &holder, change, &["sts:AssumeRole"], &resource_ref)?;
-        }
-        if let (true, Holder::User(user)) = (has_power, &holder)
-            && has_active_key(iam, Some(user)).await?
+    let after = Outcome { iam, change }.administrators().await?;
+    if after == Administrators::CanSignIn {
+        return Ok(false);
+    }
+    let change = &Change::default();
+    let before = Outcome { iam, change }.administrators().await?;
+    if after >= before {
+        return Ok(false);
+    }
+    let root = Credentials::read(iam.call, None).await?;
+    Ok(!root.access_keys.iter().any(|key| key.is_active))
+}
+
+impl Outcome<'_> {
+    async fn administrators(&self) -> Result<Administrators, Failure> {
+        let (call, records) = (self.iam.call, &self.iam.call.core.records);
+        // The caller is usually an administrator, and then nobody else needs to be read.
+        if let Some(id) = call.caller.person_id()
+            && let Some(user) = records.user_with_id(id)?
+            && user.record.entity.account == call.caller.account
+            && self.can_sign_in(&user.record, &[])?
         {
             return Ok(Administrators::CanSignIn);
         }
+        let roles = self.administering_roles().await?;
+        if roles.iter().any(|role| self.still_admits_caller(role)) {
+            return Ok(Administrators::CanSignIn);
+        }
+        for holder in Holder::all(call, HolderType::User).await? {
+            aside().await;
+            if let Holder::User(user) = &holder
+                && self.can_sign_in(user, &roles)?
+            {
+                return Ok(Administrators::CanSignIn);
+            }
+        }
+        Ok(Administrators::Roles(roles.len()))
     }
-    Ok(Administrators::Roles(roles.len()))
-}
 
-fn is_administrator(iam: &Iam<'_>, holder: &Holder, change: Change<'_>) -> Result<bool, Failure> {
-    let any_user = iam_arn(PARTITION, &iam.call.caller.account, "user/*");
-    may_all(
-        iam,
-        holder,
-        change,
-        &POWERS,
-        &ResourceRef::Own(&any_user, &[]),
-    )
-}
-
-/// Returns whether `holder` has `actions` after `change`, with a second factor if it needs one.
-fn may_all(
-    iam: &Iam<'_>,
-    holder: &Holder,
-    change: Change<'_>,
-    actions: &[&str],
-    resource_ref: &ResourceRef<'_>,
-) -> Result<bool, Failure> {
-    let (home, id) = (&iam.home, &holder.entity().id);
-    let lost_group = match change {
-        Change::Removal(removed) if removed.entity().id == *id => return Ok(false),
-        Change::Removal(group @ Holder::Group(_)) => Some(group),
-        Change::Departure { user, group } if user.entity().id == *id => Some(group),
-        _ => None,
-    };
-    let Some(caller) = caller_with_id(home.core, id, &home.region)? else {
-        return Ok(false);
-    };
-    let mut posed = Posed::plain(
-        &caller,
-        "",
-        &Resource::Nothing,
-        home.source.clone(),
-        &home.region,
-    );
-    if !home.core.records.list_held_mfa_devices(id, 1)?.is_empty() {
-        posed.stated.set_one("aws:MultiFactorAuthPresent", "true");
-        posed.stated.set_one("aws:MultiFactorAuthAge", "0");
-    }
-    let mut requester = posed.requester(home.core)?;
-    if let Some(group) = lost_group {
-        let lost = identity::Holder::Group(group.entity().name.clone());
-        let mut documents = documents_of(&home.core.records, &caller)?
-            .identity
-            .into_iter();
-        requester.policies.own.identity.retain(|_| {
-            documents
-                .next()
-                .is_some_and(|document| document.holder != lost)
-        });
-    }
-    for action in actions {
-        if let Verdict::Denied(_) = requester.decide(action, resource_ref, &|_| {})? {
-            return Ok(false);
+    /// Returns the stored roles that administer, or from which a chain leads to one that does.
+    async fn administering_roles(&self) -> Result<Vec<Arc<Role>>, Failure> {
+        let (call, mut others) = (self.iam.call, Vec::new());
+        for holder in Holder::all(call, HolderType::Role).await? {
+            aside().await;
+            others.extend(call.core.records.role_with_id(&holder.entity().id)?);
+        }
+        let (mut found, mut latest) = (Vec::new(), Vec::new());
+        loop {
+            let mut next = Vec::new();
+            for role in std::mem::take(&mut others) {
+                aside().await;
+                // Whoever assumes a role can bring a second factor.
+                match self.administers(&role.record.entity.id, true, &latest)? {
+                    true => next.push(role),
+                    false => others.push(role),
+                }
+            }
+            found.append(&mut latest);
+            if next.is_empty() {
+                return Ok(found);
+            }
+            latest = next;
         }
     }
-    Ok(true)
-}
 
-/// Looks at `user`, or else at the root.
-async fn has_active_key(iam: &Iam<'_>, user: Option<&UserRecord>) -> Result<bool, Failure> {
-    Ok(Credentials::read(iam.call, user)
-        .await?
-        .access_keys
-        .iter()
-        .any(|key| key.is_active))
+    /// Returns whether the caller has entered `stored` through an identity provider, and could again.
+    fn still_admits_caller(&self, stored: &Arc<Role>) -> bool {
+        let (caller, entity) = (&self.iam.call.caller, &stored.record.entity);
+        caller.person_id().is_none()
+            && Source::Role(entity.account, &entity.id).is_behind(caller)
+            && sign_in::is_kept(caller, stored, self.change.written.role_after(stored))
+    }
+
+    /// Returns whether `user` keeps an active access key, and administers.
+    fn can_sign_in(&self, user: &UserRecord, roles: &[Arc<Role>]) -> Result<bool, Failure> {
+        let (records, id) = (&self.iam.call.core.records, &user.entity.id);
+        let mut has_key = false;
+        for key_id in &user.access_keys {
+            has_key |= self.change.lost_key != Some(key_id.as_str())
+                && records
+                    .access_key(key_id)?
+                    .is_some_and(|key| !key.record.inactive);
+        }
+        if !has_key {
+            return Ok(false);
+        }
+        // A change deactivates at most one device, so two suffice to tell.
+        let devices = records.list_held_mfa_devices(id, 2)?;
+        let lost = self.change.lost_device.unwrap_or_default();
+        let has_device = devices.into_iter().any(|held| {
+            let device = DeviceName {
+                account: user.entity.account,
+                name: held.name,
+            };
+            !serial_number(PARTITION, &device).eq_ignore_ascii_case(lost)
+        });
+        self.administers(id, has_device, roles)
+    }
+
+    /// Returns whether the user or role with the unique ID `id` has the [`POWERS`], or may assume one
+    /// of the stored `roles`.
+    fn administers(
+        &self,
+        id: &str,
+        has_second_factor: bool,
+        roles: &[Arc<Role>],
+    ) -> Result<bool, Failure> {
+        let (home, written) = (&self.iam.home, &self.change.written);
+        let caller = caller_with_id(home.core, id, &home.region)?;
+        let Some(caller) = caller.filter(|_| self.change.deleted != Some(id)) else {
+            return Ok(false);
+        };
+        let source = home.source.clone();
+        let mut posed = Posed::plain(&caller, "", &Resource::Nothing, source, &home.region);
+        if has_second_factor {
+            posed.stated.set_one("aws:MultiFactorAuthPresent", "true");
+            posed.stated.set_one("aws:MultiFactorAuthAge", "0");
+        }
+        let mut requester = posed.requester(home.core)?;
+        requester.policies.own = policies_after(&home.core.records, &caller, written)?;
+        let may = |action: &str, resource_ref: &ResourceRef<'_>| {
+            let verdict = requester.decide(action, resource_ref, &|_| {});
+            verdict.map(|verdict| matches!(verdict, Verdict::Allowed))
+        };
+        for stored in roles {
+            let arn = role_arn(PARTITION, &stored.record.entity);
+            let role = Resource::Role(arn, Arc::clone(written.role_after(stored)));
+            if may("sts:AssumeRole", &role.resource_ref())? {
+                return Ok(true);
+            }
+        }
+        let any_user = iam_arn(PARTITION, &caller.account, "user/*");
+        for action in POWERS {
+            if !may(action, &ResourceRef::Own(&any_user, &[]))? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
 }

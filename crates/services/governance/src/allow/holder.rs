@@ -1,8 +1,6 @@
 //! A user, group or role of the caller's account.
 
-use strongroom_aws::query::Form;
 use strongroom_aws::strongroom::HolderType;
-use strongroom_aws::xml;
 use strongroom_core::access::authorize::ResourceRef;
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::call::Call;
@@ -267,11 +265,7 @@ pub(super) fn step(
     let all = [(member.as_str(), name)]
         .into_iter()
         .chain(parameters.iter().copied());
-    Step(Form {
-        action: action.replace("{}", title(kind)),
-        version: xml::IAM.version.to_owned(),
-        parameters: Vec::from_iter(all.map(|(name, value)| (name.into(), value.into()))),
-    })
+    Step::new(&action.replace("{}", title(kind)), all)
 }
 
 pub(super) fn may_list(iam: &Iam<'_>, kind: HolderType) -> Result<bool, Failure> {

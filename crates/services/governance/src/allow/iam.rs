@@ -6,13 +6,15 @@ use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
 use strongroom_aws::text::Where;
+use strongroom_aws::xml;
 use strongroom_base::id::{Region, uuid};
 use strongroom_core::access::authorize::{Requester, ResourceRef};
 use strongroom_core::call::{Call, Precondition};
 use strongroom_core::failure::{Cause, Failure, refuse};
-use strongroom_core::identity::{Caller, Identity};
+use strongroom_core::identity::{Caller, Identity, Uncommitted};
 use strongroom_core::operation::Input;
 use strongroom_core::request;
+use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_service_iam::SERVICE;
 
@@ -27,6 +29,20 @@ const LOCK: LockClass = LockClass("team");
 
 /// One call of IAM.
 pub(super) struct Step(pub Form);
+
+impl Step {
+    pub(super) fn new<'p>(
+        action: &str,
+        parameters: impl IntoIterator<Item = (&'p str, &'p str)>,
+    ) -> Self {
+        let parameters = parameters.into_iter();
+        Self(Form {
+            action: action.to_owned(),
+            version: xml::IAM.version.to_owned(),
+            parameters: Vec::from_iter(parameters.map(|(name, value)| (name.into(), value.into()))),
+        })
+    }
+}
 
 pub(super) struct Iam<'i> {
     pub call: &'i Call<'i>,
@@ -128,14 +144,30 @@ impl<'i> Iam<'i> {
         self.send(step, true, None).await
     }
 
+    /// As [`Self::rehearse`], and returns the entities that the step would write.
+    pub(super) async fn foresee(&self, step: &Step) -> Result<Uncommitted, Failure> {
+        let rehearsed = self.dispatch(step, true, None).await?;
+        Uncommitted::of(&rehearsed.unwrap_or_default())
+    }
+
     /// With a `delegation`, that check decides in place of the caller's IAM permissions. IAM repeats
     /// it under the lock that every change of permissions holds.
     pub(super) async fn send(
         &self,
-        Step(form): &Step,
+        step: &Step,
         is_dry_run: bool,
         delegation: Option<&(dyn Fn() -> Result<(), Failure> + Sync)>,
     ) -> Result<(), Failure> {
+        self.dispatch(step, is_dry_run, delegation).await.map(drop)
+    }
+
+    /// Returns the changes that a dry run would have committed.
+    async fn dispatch(
+        &self,
+        Step(form): &Step,
+        is_dry_run: bool,
+        delegation: Option<&(dyn Fn() -> Result<(), Failure> + Sync)>,
+    ) -> Result<Option<Changes>, Failure> {
         let (core, home) = (self.call.core, &self.home);
         let row = core
             .catalog
@@ -155,7 +187,7 @@ impl<'i> Iam<'i> {
         inner.precondition = self.precondition;
         let result = Box::pin(request::answer(&inner, row.run)).await;
         self.call.adopt_denial(&inner);
-        result.map(drop)
+        result.map(|_| inner.take_rehearsed())
     }
 }
 

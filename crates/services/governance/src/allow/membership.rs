@@ -32,7 +32,9 @@ impl Operation for AddGroupMember {
         let _guard = iam.lock().await;
         let (group, user) = find(&iam, request.input()).await?;
         let step = group.step("AddUserToGroup", &[("UserName", &user.entity().name)]);
-        let notes = sessions::end_denied_by(iam.call, &user, iam.run(&step)).await?;
+        require_one_left(&iam, &Change::of_step(&iam, &step).await?).await?;
+        let members = [user];
+        let notes = sessions::end_denied_by(iam.call, &members, iam.run(&step)).await?;
         Ok(GroupMemberResponse {
             orphaned: None,
             settled: None,
@@ -61,14 +63,8 @@ impl Operation for RemoveGroupMember {
                 group.label()
             )));
         }
-        require_one_left(
-            &iam,
-            Change::Departure {
-                user: &user,
-                group: &group,
-            },
-        )
-        .await?;
+        let step = group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]);
+        require_one_left(&iam, &Change::of_step(&iam, &step).await?).await?;
         let loss = Loss::Membership {
             group: &group,
             user: &user,
@@ -77,8 +73,7 @@ impl Operation for RemoveGroupMember {
         let shares = succession
             .settle(request.input().shares.as_ref(), false)
             .await?;
-        iam.run(&group.step("RemoveUserFromGroup", &[("UserName", &user.entity().name)]))
-            .await?;
+        iam.run(&step).await?;
         let members = [user];
         let notes = sessions::end_disallowed(iam.call, &members).await?;
         Ok(GroupMemberResponse {

@@ -12,7 +12,9 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_base::UnixMillis;
 use strongroom_base::id::uuid;
-use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
+use strongroom_core::access::authorize::{
+    Authorized, Operation, Requester, ResourceRef, Target, Verdict,
+};
 use strongroom_core::access::grants;
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -41,7 +43,11 @@ pub(crate) struct RemovePrincipal;
 #[derive(Default)]
 struct Plan {
     holdings: Vec<String>,
+    /// Whether the first step sets the boundary AWSDenyAll.
+    blocks_first: bool,
     steps: Vec<Step>,
+    /// The serial numbers of the MFA devices that the steps unassign.
+    devices: Vec<String>,
     grants: Vec<GrantRecord>,
     /// The Regions that have a key, and so a secret.
     regions: BTreeSet<String>,
@@ -51,8 +57,8 @@ impl Operation for RemovePrincipal {
     type Input = RemovePrincipalRequest;
     type Output = RemovePrincipalResponse;
 
-    fn targets(_: &RemovePrincipalRequest) -> Vec<Target<'_>> {
-        vec![Target::AccountUnnamed]
+    fn targets(input: &RemovePrincipalRequest) -> Vec<Target<'_>> {
+        vec![Target::rule(|call| authorize(call, input))]
     }
 
     async fn run(request: Authorized<'_, Self>) -> Result<RemovePrincipalResponse, Failure> {
@@ -64,7 +70,6 @@ impl Operation for RemovePrincipal {
         }
         let holder = Holder::find(&iam, HolderType::ALL, input.principal.as_str()).await?;
         holder.require(&iam, "iam:Delete{}")?;
-        holder.require(&iam, "iam:Get{}Policy")?;
         holder.note_permissions(call);
         let entity = holder.entity();
         if input.id.as_ref().is_some_and(|id| id.as_str() != entity.id) {
@@ -74,7 +79,7 @@ impl Operation for RemovePrincipal {
             );
             return Err(refuse_with(KmsException::Conflict, message));
         }
-        require_one_left(&iam, Change::Removal(&holder)).await?;
+        require_one_left(&iam, &Change::deleting(&holder)).await?;
         let members = holder.members(call).await?;
         require_other(call, &holder, &members)?;
         let mut plan = Plan::read(&iam, &holder, &members).await?;
@@ -112,12 +117,33 @@ impl Operation for RemovePrincipal {
     }
 }
 
+/// Requires the operation's own action. The permission to delete the principal replaces a missing
+/// Allow, because each step is a call of IAM with the caller's permissions.
+fn authorize(call: &Call<'_>, input: &RemovePrincipalRequest) -> Result<(), Failure> {
+    let (iam, account) = (Iam::new(call)?, ResourceRef::Own("*", &[]));
+    if !is_on(input.is_single_sign_on)
+        && let Verdict::Denied(denied) =
+            Requester::of_call(call)?.decide(iam.action(), &account, &|_| {})?
+        && denied.is_of_callers_side()
+        && let Ok(Some(holder)) = Holder::named(call, HolderType::ALL, input.principal.as_str())
+        && holder.may(&iam, "iam:Delete{}")?
+    {
+        return Ok(());
+    }
+    iam.require_call()
+}
+
 impl Plan {
     async fn read(iam: &Iam<'_>, holder: &Holder, members: &[Holder]) -> Result<Self, Failure> {
         let (call, mut plan) = (iam.call, Self::default());
         plan.regions.insert(call.region.to_string());
-        if holder.kind() != HolderType::Group {
-            // Removing a policy or a group can remove a Deny.
+        let (groups, policies) = (holder.group_names(call)?, holder.policies());
+        // Removing a policy or a group can remove a Deny, so that requires the boundary.
+        let may_lose_deny =
+            !groups.is_empty() || !policies.attached.is_empty() || !policies.inline.is_empty();
+        plan.blocks_first = holder.kind() != HolderType::Group
+            && (may_lose_deny || holder.may(iam, "iam:Put{}PermissionsBoundary")?);
+        if plan.blocks_first {
             plan.steps.push(holder.step(
                 "Put{}PermissionsBoundary",
                 &[("PermissionsBoundary", DENY_ALL)],
@@ -133,6 +159,9 @@ impl Plan {
                 for belonging in holdings::of_user(call, user)? {
                     let (title, action, parameter) = deletion(&belonging);
                     add(title, action, parameter.as_slice());
+                    if let Belonging::MfaDevice(serial_number) = belonging {
+                        plan.devices.push(serial_number);
+                    }
                 }
             }
             Holder::Group(_) => {
@@ -140,9 +169,17 @@ impl Plan {
                     add("member", "RemoveUserFromGroup", &[("UserName", name)]);
                 }
             }
-            Holder::Role(role) => holdings::require_no_profile(call, role).await?,
+            Holder::Role(role) => {
+                for name in &holdings::instance_profiles_of(call, role).await? {
+                    add(
+                        "place in instance profile",
+                        "RemoveRoleFromInstanceProfile",
+                        &[("InstanceProfileName", name)],
+                    );
+                }
+            }
         }
-        for name in &holder.group_names(call)? {
+        for name in &groups {
             add(
                 "membership in",
                 "RemoveUserFromGroup",
@@ -152,8 +189,11 @@ impl Plan {
         for arn in &holder.attached_arns(iam)? {
             add("attached policy", "Detach{}Policy", &[("PolicyArn", arn)]);
         }
-        for name in holder.policies().inline.iter().map(|policy| &policy.name) {
+        for name in policies.inline.iter().map(|policy| &policy.name) {
             add("inline policy", "Delete{}Policy", &[("PolicyName", name)]);
+        }
+        if !holder.may(iam, "iam:Get{}Policy")? {
+            return Ok(plan);
         }
         for (permission, end) in &holder.access_policy().unwrap_or_default().0 {
             let region = permission.region();
@@ -199,18 +239,30 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns a note for each grant that is left, and for sessions that may be.
+    /// Returns a note for each grant or MFA device that is left, and for sessions that may be.
     async fn run(&self, iam: &Iam<'_>, holder: &Holder) -> Result<Vec<String>, Failure> {
         for (done, step) in self.steps.iter().enumerate() {
             let result = iam.run(step).await;
-            result.map_err(|failure| self.with_progress(failure, holder, done))?;
+            result.map_err(|failure| self.with_progress(failure, done))?;
         }
         let mut notes = Vec::new();
         if let Some(source) = sessions::source(holder) {
             notes.extend(sessions::end_all(iam.call, source, &holder.entity().id).await?);
         }
         let result = iam.run(&holder.step("Delete{}", &[])).await;
-        result.map_err(|failure| self.with_progress(failure, holder, self.steps.len()))?;
+        result.map_err(|failure| self.with_progress(failure, self.steps.len()))?;
+        for device in &self.devices {
+            let step = Step::new(
+                "DeleteVirtualMFADevice",
+                [("SerialNumber", device.as_str())],
+            );
+            if let Err(failure) = iam.run(&step).await {
+                notes.push(format!(
+                    "The unassigned MFA device {device} could not be deleted: {}.",
+                    failure.refusal().exception.name()
+                ));
+            }
+        }
         for grant in &self.grants {
             if let Err(failure) = revoke(iam.call, grant).await {
                 notes.push(format!(
@@ -224,8 +276,8 @@ impl Plan {
     }
 
     /// Adds the effects of the first `done` steps to a refusal.
-    fn with_progress(&self, failure: Failure, holder: &Holder, done: usize) -> Failure {
-        let boundary = (holder.kind() != HolderType::Group).then(|| "set AWSDenyAll".to_owned());
+    fn with_progress(&self, failure: Failure, done: usize) -> Failure {
+        let boundary = self.blocks_first.then(|| "set AWSDenyAll".to_owned());
         // Each further step removes the holding at its position.
         let removals = self.holdings.iter().map(|held| format!("removed {held}"));
         let effects = Vec::from_iter(boundary.into_iter().chain(removals).take(done));
@@ -324,9 +376,7 @@ fn require_other(call: &Call<'_>, holder: &Holder, members: &[Holder]) -> Result
     let is_own = |holder: &Holder| call.caller.unique_id() == holder.entity().id;
     let is_behind_caller = sessions::source(holder).is_some_and(|it| it.is_behind(&call.caller));
     let message = match holder {
-        Holder::Group(_) if members.iter().any(is_own) => {
-            "You are in this group. Leave it first: strongroom group leave GROUP USER"
-        }
+        Holder::Group(_) if members.iter().any(is_own) => "You are in this group. Leave it first.",
         _ if is_own(holder) || is_behind_caller => {
             "You cannot remove yourself. Ask another administrator."
         }

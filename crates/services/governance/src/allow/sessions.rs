@@ -157,21 +157,27 @@ async fn narrow(call: &Call<'_>, members: &[Holder]) -> Result<Vec<String>, Fail
     Ok(Vec::from_iter(call.core.sessions_on_standbys()))
 }
 
-/// Makes a `change` that gives `member` more policies. If one of them denies it a session that it
-/// could start before, it then acts like [`end_disallowed`].
+/// Makes a `change` that gives `members` more policies. If one of those denies a member a session
+/// that it could start before, it then acts like [`end_disallowed`] for that member.
 pub(super) async fn end_denied_by(
     call: &Call<'_>,
-    member: &Holder,
+    members: &[Holder],
     change: impl Future<Output = Result<(), Failure>>,
 ) -> Result<Vec<String>, Failure> {
-    let members = std::slice::from_ref(member);
     let roles = roles_within_reach(call, members).await?;
-    let before = rights(call, member, &roles).await?;
-    change.await?;
-    match rights(call, member, &roles).await {
-        Ok(after) if before.is_subset(&after) => Ok(Vec::new()),
-        _ => end_disallowed(call, members).await,
+    let mut earlier_rights = Vec::new();
+    for member in members {
+        earlier_rights.push(rights(call, member, &roles).await?);
     }
+    change.await?;
+    let mut denied = Vec::new();
+    for (member, before) in members.iter().zip(earlier_rights) {
+        let after = rights(call, member, &roles).await;
+        if !after.is_ok_and(|after| before.is_subset(&after)) {
+            denied.push(member.clone());
+        }
+    }
+    end_disallowed(call, &denied).await
 }
 
 /// Returns the rights with which `member` can start a session now, given the `roles` in question.

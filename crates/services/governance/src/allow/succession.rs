@@ -5,12 +5,8 @@
 //! that fails in between therefore leaves none without an owner, and can be repeated.
 
 use strongroom_aws::error::KmsException;
-use strongroom_aws::strongroom::{
-    HeldPermission, HeldPermissionList, HolderType, SettleSharesRequest, SettleSharesResponse,
-    SharesChoice,
-};
+use strongroom_aws::strongroom::{HeldPermission, HeldPermissionList, HolderType, SharesChoice};
 use strongroom_base::UnixMillis;
-use strongroom_core::access::authorize::{Authorized, Operation, Target};
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::aside::aside;
 use strongroom_service_iam::ACCESS_POLICY;
@@ -24,9 +20,6 @@ use super::{invalid, is_on, orphans};
 
 /// The most permissions that a refusal names.
 const NAMED_MAX: usize = 10;
-
-/// Settles the shares before a call of IAM ends an ownership. It needs the permission of that call.
-pub(crate) struct SettleShares;
 
 /// What some owners are about to lose.
 pub(super) enum Loss<'l> {
@@ -67,74 +60,6 @@ pub(super) struct Settlement {
     pub settled: Option<HeldPermissionList>,
     /// Replaces `kept` of [`Loss::Permissions`], which the caller saves itself.
     pub kept: Option<AccessPolicy>,
-}
-
-impl Operation for SettleShares {
-    type Input = SettleSharesRequest;
-    type Output = SettleSharesResponse;
-
-    fn targets(input: &SettleSharesRequest) -> Vec<Target<'_>> {
-        vec![Target::rule(|call| {
-            authorize(&Iam::new(call)?, input).map(drop)
-        })]
-    }
-
-    async fn run(request: Authorized<'_, Self>) -> Result<SettleSharesResponse, Failure> {
-        let (call, input) = (request.call(), request.input());
-        let iam = Iam::new(call)?;
-        let _guard = iam.lock().await;
-        let (holder, group) = authorize(&iam, input)?;
-        let loss = match &group {
-            Some(group) => Loss::Membership {
-                group,
-                user: &holder,
-            },
-            None if is_on(input.is_policy_only) => Loss::Policy(&holder),
-            None => Loss::Principal(&holder),
-        };
-        let succession = Succession::plan(&iam, loss).await?;
-        let Settlement {
-            orphaned, settled, ..
-        } = succession
-            .settle(input.shares.as_ref(), is_on(input.is_dry_run))
-            .await?;
-        Ok(SettleSharesResponse { orphaned, settled })
-    }
-}
-
-/// Returns the principal and the group that `input` names. The refusal does not say whether they exist.
-fn authorize(
-    iam: &Iam<'_>,
-    input: &SettleSharesRequest,
-) -> Result<(Holder, Option<Holder>), Failure> {
-    let (call, name) = (iam.call, input.principal.as_str());
-    let found = match (&input.group, is_on(input.is_policy_only)) {
-        (Some(_), true) => return Err(invalid("Specify Group or PolicyOnly, but not both.")),
-        (Some(group), false) => match Holder::named(call, &[HolderType::Group], group.as_str())? {
-            Some(group) if group.may(iam, "iam:RemoveUserFromGroup")? => {
-                Holder::named(call, &[HolderType::User], name)?.map(|user| (user, Some(group)))
-            }
-            _ => None,
-        },
-        (None, is_policy_only) => match Holder::named(call, HolderType::ALL, name) {
-            Ok(Some(holder)) => {
-                let is_allowed = match is_policy_only {
-                    true => {
-                        holder.may(iam, "iam:Delete{}Policy")?
-                            || holder.may(iam, "iam:Put{}Policy")?
-                    }
-                    false => holder.may(iam, "iam:Delete{}")?,
-                };
-                is_allowed.then_some((holder, None))
-            }
-            Ok(None) | Err(Failure::Refused(_)) => None,
-            Err(failure) => return Err(failure),
-        },
-    };
-    found.ok_or_else(|| {
-        let message = "There is no such principal, or you may not make this change to it.";
-        refuse_with(KmsException::AccessDenied, message)
-    })
 }
 
 impl<'s> Succession<'s> {

@@ -1,3 +1,4 @@
+mod administrators;
 mod narrowing;
 mod own;
 mod sessions;
@@ -492,62 +493,6 @@ async fn nothing_is_done_that_iam_would_deny_the_caller() {
         )
         .await
     );
-}
-
-#[tokio::test]
-async fn the_last_administrator_stays() {
-    let team = Team::new().await;
-    team.root(
-        "AddPrincipal",
-        json!({"Type": "group", "Name": "admins", "Administrator": true}),
-    )
-    .await;
-    team.root(
-        "AddPrincipal",
-        json!({"Type": "user", "Name": "ann", "Groups": ["admins"]}),
-    )
-    .await;
-    team.root(
-        "AddPrincipal",
-        json!({"Type": "user", "Name": "bob", "Administrator": true}),
-    )
-    .await;
-    team.iam("CreateAccessKey", &[("UserName", "ann")]).await;
-    let (ann, membership) = (
-        team.bench.user("ann"),
-        json!({"Group": "admins", "User": "ann"}),
-    );
-    let provider = json!({"Federated": "arn:aws:iam::000000000000:oidc-provider/gone.invalid"});
-    let trust = json!({"Version": "2012-10-17", "Statement": {"Effect": "Allow", "Principal": provider, "Action": "sts:AssumeRoleWithWebIdentity"}});
-    let role = ("RoleName", "retired");
-    team.iam(
-        "CreateRole",
-        &[role, ("AssumeRolePolicyDocument", &trust.to_string())],
-    )
-    .await;
-    team.iam(
-        "AttachRolePolicy",
-        &[
-            role,
-            ("PolicyArn", "arn:aws:iam::aws:policy/AdministratorAccess"),
-        ],
-    )
-    .await;
-    // Nobody can assume that role, and Bob has no access key yet.
-    for (operation, input) in [
-        ("RemovePrincipal", json!({"Principal": "ann"})),
-        ("RemovePrincipal", json!({"Principal": "admins"})),
-        ("RemoveGroupMember", membership.clone()),
-    ] {
-        check(
-            &team.call(&ann, operation, input).await.unwrap_err(),
-            "the last administrator",
-        );
-    }
-    team.iam("CreateAccessKey", &[("UserName", "bob")]).await;
-    team.call(&ann, "RemoveGroupMember", membership)
-        .await
-        .unwrap();
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::{
-    AssetReference, AssetType, EffectiveAccess, EventOutcome, ListEffectiveAccessRequest,
+    AssetReference, AssetType, EffectiveAccess, ListEffectiveAccessRequest,
     ListEffectiveAccessResponse, ResourceUse, is_use, kind_and_name,
 };
 use strongroom_aws::time::iso8601;
@@ -200,9 +200,7 @@ impl Report {
             _ => None,
         };
         let search = Search {
-            outcome: Some(EventOutcome::Success),
             start: seconds_ago(HISTORY_DAYS * SECONDS_PER_DAY),
-            end: None,
             principal: principal.and_then(|name| name.rsplit('/').next()),
             resource: resource.as_deref(),
         };
@@ -214,13 +212,12 @@ impl Report {
             },
             _ => owned,
         });
-        let coverage = search.run_within(api_client, owned.as_ref(), |used| {
+        search.run(api_client, owned.as_ref(), |used| {
             if principal.is_some() || self.arns.contains(used.resource.as_str()) {
                 self.add_role_use(&used);
             }
             self.add_use(used);
-        })?;
-        Ok(coverage.gaps)
+        })
     }
 
     fn add_role_use(&mut self, used: &ResourceUse) {

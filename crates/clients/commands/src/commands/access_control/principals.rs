@@ -8,7 +8,7 @@ use strongroom_aws::strongroom::{
 use strongroom_aws::time::iso8601;
 
 use super::access_keys::{self, Destination, Rotate};
-use super::removal::{self, Remove};
+use super::removal::{self, Remove, left_behind};
 use super::sessions::{self, EndSessions};
 use super::shares::Shares;
 use super::{call, note, say, texts, to_json};
@@ -65,6 +65,8 @@ enum UserAction {
         #[arg(long, conflicts_with = "revoke_shared")]
         sso: bool,
     },
+    /// List the secrets that a removed user knows, and the access it gave
+    LeftBehind(left_behind::Arguments),
 }
 
 #[derive(clap::Subcommand)]
@@ -187,6 +189,7 @@ pub(crate) fn user(User { action }: &User) -> Result<(), BoxError> {
             sso: true,
         } => removal::person(arguments),
         UserAction::Remove { arguments, .. } => removal::run(HolderType::User, arguments),
+        UserAction::LeftBehind(arguments) => left_behind::run(arguments),
     }
 }
 

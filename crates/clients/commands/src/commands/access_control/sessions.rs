@@ -32,8 +32,6 @@ pub(super) fn end(
     let input = RevokeSessionsRequest {
         kind,
         name: name.into(),
-        is_disallowed_only: None,
-        deleted_id: None,
     };
     let response: RevokeSessionsResponse = call(api_client, "RevokeSessions", &input)?;
     note(&format!("Ended the sessions of {name}."));

@@ -16,51 +16,30 @@ use crate::progress::Meter;
 
 pub(crate) struct Search<'s> {
     pub start: UnixMillis,
-    pub end: Option<UnixMillis>,
-    /// Without one, it includes calls that were authorized and then failed.
-    pub outcome: Option<EventOutcome>,
     /// It includes the sessions that this principal started.
     pub principal: Option<&'s str>,
     pub resource: Option<&'s str>,
 }
 
-/// What a search has covered.
-pub(crate) struct Coverage {
-    /// Why uses may be missing.
-    pub gaps: BTreeSet<String>,
-    /// The Regions in which its principal has made calls.
-    pub regions: BTreeSet<String>,
-}
-
 impl Search<'_> {
-    /// Passes each use to `take`, possibly several times. Returns why uses may be missing.
+    /// Passes each successful use to `take`, possibly several times. Returns why uses may be missing. With
+    /// `owned`, it finds only the uses of that, as its owner may.
     pub(crate) fn run(
-        &self,
-        api_client: &mut ApiClient,
-        take: impl FnMut(ResourceUse),
-    ) -> Result<BTreeSet<String>, BoxError> {
-        Ok(self.run_within(api_client, None, take)?.gaps)
-    }
-
-    /// As [`Self::run`]. With `owned`, it finds only the successful uses of that, as its owner may.
-    pub(crate) fn run_within(
         &self,
         api_client: &mut ApiClient,
         owned: Option<&AssetReference>,
         mut take: impl FnMut(ResourceUse),
-    ) -> Result<Coverage, BoxError> {
+    ) -> Result<BTreeSet<String>, BoxError> {
         let mut request = SearchEventsRequest {
             summarize: Some(Switch(true)),
-            outcome: self.outcome,
+            outcome: Some(EventOutcome::Success),
             principal: self.principal.map(Into::into),
             resource: self.resource.map(Into::into),
             start_time: Some(whole_second(self.start)),
-            end_time: self.end.map(whole_second),
             ..SearchEventsRequest::default()
         };
         let mut meter = Meter::counting("audit events", None, &Env::system());
         let (mut gaps, mut history_start) = (BTreeSet::new(), None);
-        let mut regions = BTreeSet::new();
         loop {
             let page: SearchEventsResponse = match owned.cloned() {
                 None => call(api_client, "SearchEvents", &request)?,
@@ -77,7 +56,6 @@ impl Search<'_> {
                     )?
                 }
             };
-            regions.extend(page.regions.iter().flat_map(texts).map(str::to_owned));
             let uses = page.uses.ok_or_else(unexpected)?;
             uses.0.into_iter().for_each(&mut take);
             meter.advance(
@@ -103,7 +81,7 @@ impl Search<'_> {
                 iso8601(start.0)
             ));
         }
-        Ok(Coverage { gaps, regions })
+        Ok(gaps)
     }
 }
 

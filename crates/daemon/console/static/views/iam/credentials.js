@@ -1,5 +1,6 @@
 // A user's access keys and MFA devices. A new secret exists only in the dialog that shows it.
 
+import { sendChange } from "../../api/changes.js";
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
 import { awaitsUpgrade } from "../../api/sessions.js";
@@ -59,7 +60,7 @@ export function credentialsTab(user) {
 }
 
 /** @param {string} AccessKeyId */
-export async function lastUsed(AccessKeyId) {
+async function lastUsed(AccessKeyId) {
   const { AccessKeyLastUsed } = await call("iam:GetAccessKeyLastUsed", { AccessKeyId });
   return relativeTime(AccessKeyLastUsed?.LastUsedDate) ?? muted("None recorded");
 }
@@ -75,7 +76,7 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
       const end = verb === "Activate" ? undefined : checkbox("End the sessions that it started", { checked: true });
       const [request, success] = [{ UserName, AccessKeyId, ...more }, `${verb}d access key ${AccessKeyId}.`];
       async function send() {
-        if (!end?.control.checked) return void (await call(operation, request));
+        if (!end?.control.checked) return void (await sendChange({ operation, input: request }));
         // One call does both, because the key may be the caller's own.
         const revocation = { User: UserName, AccessKeyId, Deactivate: verb === "Deactivate" };
         const { Notes } = await call("strongroom:RevokeAccessKey", revocation).catch(async (error) => {

@@ -1,166 +1,95 @@
-// Deletes a user or a role with its attachments. It removes only what the dialog lists.
+// Deletes a user, group or role with the operation of the `remove` commands, which plans and checks each step.
 
 import { call } from "../../api/client.js";
-import { isDenied, optional } from "../../api/error.js";
-import { endSessions } from "../../api/sessions.js";
-import { session } from "../../api/worker.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate, reload } from "../../app/router.js";
 import { button, submitButton } from "../../ui/buttons.js";
-import { note, notice, properties, status } from "../../ui/content.js";
-import { commandPreview, openDialog } from "../../ui/dialog.js";
+import { lines, note, notice, properties, withCode } from "../../ui/content.js";
+import { openDialog } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
 import { confirmationField } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { loaded } from "../../ui/loading.js";
-import { InputError, unknown } from "../../ui/problem.js";
 import { sharesChoice } from "../../ui/shares.js";
 import { table } from "../../ui/table.js";
-import { roleAttachments, userAttachments } from "./attachments.js";
+import { asFailedRead } from "../access/change.js";
 import { SECTIONS } from "./entity.js";
 import { clientWarning } from "./kmip.js";
-import { isOwnRole, roleLastUsed } from "./sessions.js";
+import { leftBehindHref } from "./left-behind.js";
+import { roleLastUsed } from "./sessions.js";
 
-/** @typedef {import("./attachments.js").AttachmentList} AttachmentList */
-/** @typedef {{ type: string, name: Child, state: HTMLElement, changes: Change[] }} Row */
+const ENDS_SESSIONS = "ends its sessions, also those of roles";
+const EFFECTS = { User: ENDS_SESSIONS, Role: ENDS_SESSIONS, Group: "takes its policies from its users" };
+const UNLISTED =
+  "The secrets that the user knows, and the access that they gave, remain. Someone who may read the event history " +
+  "can list them with Review a removed user.";
 
-/** Unlike `deleteUser`, this needs only the permissions of IAM. @param {User} user */
-export function deleteIamUser(user) {
-  if (user.Arn === session().arn) refuseOwn("user");
-  else confirmDeletion("User", user.UserName, user.UserId, userAttachments, clientWarning(user));
-}
+/** @param {User} user */
+export const deleteUser = (user) => confirmDeletion("User", user.UserName, user.UserId, () => clientWarning(user));
+
+/** @param {Group} group */
+export const deleteGroup = (group) => confirmDeletion("Group", group.GroupName, group.GroupId);
 
 /** @param {Role} role */
-export function deleteRole(role) {
-  if (isOwnRole(role)) {
-    refuseOwn("role");
-    return;
-  }
-  confirmDeletion("Role", role.RoleName, role.RoleId, roleAttachments, properties(["Last used", roleLastUsed(role)]));
-}
-
-/** @param {string} noun */
-function refuseOwn(noun) {
-  const remedy = "You would lose your permissions before the deletion is complete. Sign in as another administrator.";
-  openDialog(`Delete ${noun}`, () => notice("warning", `You are signed in as this ${noun}`, remedy));
-}
+export const deleteRole = (role) =>
+  confirmDeletion("Role", role.RoleName, role.RoleId, () => properties(["Last used", roleLastUsed(role)]));
 
 /**
- * @param {"User" | "Role"} kind
+ * @param {import("./entity.js").Kind} kind
  * @param {string} name
- * @param {string} id
- * @param {(name: string) => AttachmentList[]} attachments
- * @param {Child | Promise<Child>} summary
+ * @param {string} Id Keeps a new principal of the same name from being deleted instead.
+ * @param {() => Child | Promise<Child>} [summary]
  */
-function confirmDeletion(kind, name, id, attachments, summary) {
+function confirmDeletion(kind, name, Id, summary) {
   const label = `Delete ${kind.toLowerCase()}`;
-  /** @type {Change} */
-  const deletion = { operation: `iam:Delete${kind}`, input: { [`${kind}Name`]: name } };
+  const input = { Principal: `${kind.toLowerCase()}/${name}`, Id };
+  const doubt = h("div", { role: "status", hidden: true });
   const shares = sharesChoice();
-  const tryDelete = () =>
-    optional(
-      call(deletion.operation, deletion.input).then(() => true),
-      /^DeleteConflict/,
-    );
 
-  /** @param {Row[]} rows */
-  async function submit(rows) {
-    await shares.settle(deletion);
-    // Trying first leaves everything in place if the deletion itself is not allowed.
-    if (!(await tryDelete())) {
+  async function submit() {
+    const request = { ...input, Shares: shares.value() };
+    // A refusal of the choice changes nothing.
+    if (request.Shares) await call("strongroom:RemovePrincipal", { ...request, DryRun: true }).catch(asFailedRead);
+    // The message of a refusal says what was done. Other failures cannot.
+    const { Created, Notes } = await call("strongroom:RemovePrincipal", request).catch((error) => {
       dialog.addEventListener("close", reload);
-      for (const row of rows) await remove(row);
-      if (!(await tryDelete())) {
-        throw new InputError(
-          `${name} was not deleted`,
-          "It has an attachment that was added meanwhile, or that you may not list. Open this dialog again.",
-        );
-      }
-    }
-    // IAM leaves the sessions of the roles that it has assumed.
-    const warning = await endSessions({ Type: kind.toLowerCase(), Name: name, DeletedId: id });
+      const remedy = `${name} may have lost some access, while role sessions still work. Delete it again to finish.`;
+      fill(doubt, notice("warning", "The deletion may be incomplete", remedy));
+      doubt.hidden = false;
+      throw error;
+    });
     dialog.removeEventListener("close", reload);
     dialog.close();
-    navigate(href([SECTIONS[kind]]));
-    if (warning) flash(`Deleted ${name}. ${warning}`, "warning");
-    else flash(`Deleted ${name}.`);
+    const showsLists = kind === "User" && may("cloudtrail:LookupEvents");
+    navigate(showsLists ? leftBehindHref(name, Id, Created) : href([SECTIONS[kind]]));
+    // A note can say that some sessions stay valid.
+    const result =
+      kind === "Group" || Notes.length > 0 ? `Deleted ${name}.` : `Deleted ${name}, and ended its sessions.`;
+    const warnings = kind === "User" && !showsLists ? [...Notes, UNLISTED] : Notes;
+    flash(lines([result, ...warnings.map(withCode)]), warnings.length > 0 ? "warning" : "success");
   }
 
   const dialog = openDialog(label, (close) =>
     loaded(async () => {
-      const rows = (await Promise.all(attachments(name).map(toRows))).flat();
-      const removesPolicy = rows.some(({ type, changes }) => ["Group", "Policy"].includes(type) && changes.length > 0);
-      if (removesPolicy) rows.unshift(denyAll(kind, name));
+      const [{ Holdings, Orphaned }, introduction] = await Promise.all([
+        call("strongroom:RemovePrincipal", { ...input, DryRun: true }).catch(asFailedRead),
+        summary?.(),
+      ]);
+      shares.show(Orphaned);
       return form({
         content: [
-          await summary,
-          note(`This deletes ${name} and ends its sessions. You cannot undo a deletion.`),
-          rows.length > 0 && attachmentTable(rows),
-          note("Key policies and grants that name it do not apply to a new one with the same name."),
+          introduction,
+          note(`This deletes ${name} and ${EFFECTS[kind]}. You cannot undo a deletion.`),
+          table("Attachments", [["It loses", (holding) => holding]], Holdings),
+          kind !== "Group" && note("Key policies that name it do not apply to a new one with the same name."),
           shares.element,
           confirmationField("Confirm the name", name),
-          commandPreview(() => [...rows.flatMap((row) => row.changes), deletion]),
+          doubt,
         ],
         actions: [button("Cancel", close, "plain"), submitButton(label, "danger")],
-        submit: () => submit(rows),
+        submit,
       });
     }),
   );
-}
-
-/**
- * Removing a Deny would give sessions what other policies, key policies or grants allow. A boundary prevents that,
- * and is the only policy that IAM lets stay until the deletion.
- * @param {"User" | "Role"} kind
- * @param {string} name
- * @returns {Row}
- */
-function denyAll(kind, name) {
-  const PermissionsBoundary = `arn:${session().partition}:iam::aws:policy/AWSDenyAll`;
-  return {
-    type: "Boundary",
-    name: ["AWSDenyAll", h("small", {}, "Blocks all access during the deletion")],
-    state: h("span", {}, "Set"),
-    changes: [
-      { operation: `iam:Put${kind}PermissionsBoundary`, input: { [`${kind}Name`]: name, PermissionsBoundary } },
-    ],
-  };
-}
-
-/**
- * @param {AttachmentList} attachments
- * @returns {Promise<Row[]>}
- */
-async function toRows([type, list]) {
-  try {
-    return (await list).map(({ name, effect, changes }) => ({ type, name, changes, state: h("span", {}, effect) }));
-  } catch (error) {
-    if (!isDenied(error)) throw error;
-    return [{ type, name: unknown(error), changes: [], state: h("span", {}, "None") }];
-  }
-}
-
-/** @param {Row[]} rows */
-function attachmentTable(rows) {
-  return table(
-    "Attachments",
-    [
-      ["Attached", (row) => row.type, "nowrap"],
-      ["Name", (row) => row.name],
-      ["Action", (row) => row.state, "nowrap"],
-    ],
-    rows,
-  );
-}
-
-/**
- * Makes the remaining changes of a row, so that another attempt continues where one failed.
- * @param {Row} row
- */
-async function remove({ changes, state }) {
-  while (changes.length > 0) {
-    await optional(call(changes[0].operation, changes[0].input), /^NoSuchEntity/);
-    changes.shift();
-    fill(state, changes.length > 0 ? "Partly done" : status("success", "Done"));
-  }
 }

@@ -1,8 +1,9 @@
 // The editors of inline, trust and managed policies.
 
+import { sendChange } from "../../api/changes.js";
 import { call } from "../../api/client.js";
 import { optional } from "../../api/error.js";
-import { endSessions } from "../../api/sessions.js";
+import { endRoleSessions } from "../../api/sessions.js";
 import { href, parameter } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { card, notice, page } from "../../ui/content.js";
@@ -49,14 +50,14 @@ export async function trustPolicyPage(RoleName) {
   const end = checkbox("If this removes or changes any trust, end all current sessions of the role", { checked: true });
   return editorPage(header, href(["roles", RoleName], { tab: "trust" }), card(policy.element, end.element), () => {
     const input = { RoleName, PolicyDocument: policy.value() };
-    async function send() {
-      const isEnding = end.control.checked && withdrawsTrust(await read(), input.PolicyDocument);
-      await call("iam:UpdateAssumeRolePolicy", input);
-      const warning = isEnding && (await endSessions({ Type: "role", Name: RoleName }));
-      return warning ? `Saved the trust policy. ${warning}` : undefined;
-    }
     /** @type {Change} */
     const change = { operation: "iam:UpdateAssumeRolePolicy", input };
+    async function send() {
+      const isEnding = end.control.checked && withdrawsTrust(await read(), input.PolicyDocument);
+      await sendChange(change);
+      const warning = isEnding && (await endRoleSessions(RoleName));
+      return warning ? `Saved the trust policy. ${warning}` : undefined;
+    }
     return { subject: "trust policy", opened, edited: input.PolicyDocument, read, change, send };
   });
 }

@@ -1,10 +1,9 @@
-// Naming, creation and deletion of users, groups, roles and managed policies.
+// What the pages of users, groups, roles and managed policies share.
 
 import { href, navigate } from "../../app/router.js";
-import { button } from "../../ui/buttons.js";
 import { note } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
-import { confirmationField, field, input } from "../../ui/fields.js";
+import { field, input } from "../../ui/fields.js";
 
 /** @typedef {"User" | "Group" | "Role"} Kind */
 
@@ -34,27 +33,6 @@ export function createGroup() {
     success: "Created the group.",
     then: () => navigate(href([SECTIONS.Group, name.value()])),
   });
-}
-
-/**
- * @param {"Group" | "Policy"} kind
- * @param {string} name
- * @param {string} prerequisite What IAM requires before it deletes this kind.
- * @param {Change["input"]} request
- */
-export function deleteButton(kind, name, prerequisite, request = { [`${kind}Name`]: name }) {
-  const label = `Delete ${kind.toLowerCase()}`;
-  return button(label, () =>
-    confirmChange({
-      title: label,
-      content: [note(`${prerequisite} You cannot undo a deletion.`), confirmationField("Confirm the name", name)],
-      confirm: label,
-      variant: "danger",
-      changes: () => [{ operation: `iam:Delete${kind}`, input: request }],
-      success: `Deleted ${name}.`,
-      then: () => navigate(href([SECTIONS[kind]])),
-    }),
-  );
 }
 
 /**

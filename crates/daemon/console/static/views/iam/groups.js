@@ -11,8 +11,9 @@ import { date, dateTime } from "../../ui/format.js";
 import { picker } from "../../ui/picker.js";
 import { table } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
+import { deleteGroup } from "./deletion.js";
 import { groupPages, suggestions, userPages } from "./directory.js";
-import { SECTIONS, confirmRemoval, createGroup, deleteButton } from "./entity.js";
+import { SECTIONS, confirmRemoval, createGroup } from "./entity.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 
 export function groupList() {
@@ -47,7 +48,7 @@ export async function groupPage(GroupName) {
     {
       title: group.GroupName,
       parents: [["Groups", href(["groups"])]],
-      actions: deleteButton("Group", group.GroupName, "First remove its users and policies."),
+      actions: button("Delete group", () => deleteGroup(group)),
     },
     panel(
       { title: "Summary" },

@@ -2,15 +2,17 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
-import { href } from "../../app/router.js";
-import { link, linkButton } from "../../ui/buttons.js";
-import { card, codeBlock, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
+import { href, navigate } from "../../app/router.js";
+import { button, link, linkButton } from "../../ui/buttons.js";
+import { card, codeBlock, copyable, emptyState, note, page, panel, properties } from "../../ui/content.js";
+import { confirmChange } from "../../ui/dialog.js";
+import { confirmationField } from "../../ui/fields.js";
 import { searchableTable, selectFilter } from "../../ui/filters.js";
 import { date, dateTime, indentJson } from "../../ui/format.js";
 import { table } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { policyPages } from "./directory.js";
-import { SECTIONS, deleteButton } from "./entity.js";
+import { SECTIONS } from "./entity.js";
 import { isAwsManaged, readManaged } from "./policies.js";
 import { versionsPanel } from "./policy-versions.js";
 
@@ -53,7 +55,7 @@ export async function policyPage(PolicyArn) {
   const { Policy: policy } = await call("iam:GetPolicy", { PolicyArn });
   const actions = !isAwsManaged(PolicyArn) && [
     linkButton("Edit policy", href(["policies", PolicyArn, "edit"])),
-    deleteButton("Policy", policy.PolicyName, "First detach it, and delete its other versions.", { PolicyArn }),
+    button("Delete policy", () => deletePolicy(policy)),
   ];
   const permissions = async () =>
     panel({ title: "Policy document" }, codeBlock("policy document", indentJson(await readManaged(PolicyArn))));
@@ -69,6 +71,22 @@ export async function policyPage(PolicyArn) {
       ["versions", "Versions", () => versionsPanel(PolicyArn)],
     ),
   );
+}
+
+/** @param {ManagedPolicy} policy */
+function deletePolicy({ Arn, PolicyName }) {
+  confirmChange({
+    title: "Delete policy",
+    content: [
+      note("First detach it, and delete its other versions. You cannot undo a deletion."),
+      confirmationField("Confirm the name", PolicyName),
+    ],
+    confirm: "Delete policy",
+    variant: "danger",
+    changes: () => [{ operation: "iam:DeletePolicy", input: { PolicyArn: Arn } }],
+    success: `Deleted ${PolicyName}.`,
+    then: () => navigate(href([SECTIONS.Policy])),
+  });
 }
 
 /** @param {string} PolicyArn */

@@ -21,7 +21,7 @@ export const roleLastUsed = (role) =>
   relativeTime(role.RoleLastUsed?.LastUsedDate) ?? muted(role.RoleLastUsed === undefined ? "Unknown" : "None recorded");
 
 /** @param {Role} role */
-export const isOwnRole = (role) => session().arn.includes(`:assumed-role/${role.RoleName}/`);
+const isOwnRole = (role) => session().arn.includes(`:assumed-role/${role.RoleName}/`);
 
 /** @param {Role} role */
 export function revokeSessions(role) {

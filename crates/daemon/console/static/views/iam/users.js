@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
 import { card, chips, copyable, emptyState, muted, page, panel, properties, status } from "../../ui/content.js";
@@ -12,9 +13,10 @@ import { tabs } from "../../ui/tabs.js";
 import { principalAccessTab } from "../access/principal.js";
 import { tagsPanel } from "../tags.js";
 import { accessKeys, credentialsTab, mfaDevices } from "./credentials.js";
-import { deleteUser } from "./delete-user.js";
+import { deleteUser } from "./deletion.js";
 import { userPages } from "./directory.js";
 import { membershipPanel } from "./groups.js";
+import { reviewRemovedUser } from "./left-behind.js";
 import { addUser } from "./new-user.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 
@@ -36,10 +38,11 @@ export function userList() {
     text: (user) => user.Path + user.UserName,
     empty: () => emptyState("No users"),
   });
-  return page(
-    { title: "Users", description: "IAM users of this account.", actions: button("Create user", addUser, "primary") },
-    card(list.element),
-  );
+  const actions = [
+    may("cloudtrail:LookupEvents") && button("Review a removed user", reviewRemovedUser),
+    button("Create user", addUser, "primary"),
+  ];
+  return page({ title: "Users", description: "IAM users of this account.", actions }, card(list.element));
 }
 
 /** @param {string} UserName */

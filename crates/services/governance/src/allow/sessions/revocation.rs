@@ -13,7 +13,8 @@ use strongroom_core::identity::ended_sessions::{self, End, SESSION_MAX, Source};
 use strongroom_core::identity::iam_arn;
 use strongroom_store::StoreVersion;
 
-use super::{UNFINALIZED, end_all, end_disallowed, source};
+use super::{UNFINALIZED, end_all, source};
+use crate::allow::administrators::{Change, require_one_left};
 use crate::allow::holder::{self, Holder};
 use crate::allow::iam::{Iam, PARTITION, with_remark};
 use crate::allow::{invalid, is_on, not_found};
@@ -34,50 +35,37 @@ impl Operation for RevokeSessions {
 
     async fn run(request: Authorized<'_, Self>) -> Result<RevokeSessionsResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let records = &call.core.records;
-        let (kind, name) = (input.kind, input.name.as_str());
-        let is_selective = is_on(input.is_disallowed_only);
-        let deleted = input.deleted_id.as_ref().map(|id| id.as_str());
         let holder = authorize_sessions(call, input)?;
         let refuse = |message| refuse_with(KmsException::UnsupportedOperation, message);
+        let records = &call.core.records;
         records.require_version(StoreVersion::V5, "Ending sessions", refuse)?;
-        let notes = match (&holder, deleted) {
-            (Some(holder), _) => match source(holder).filter(|_| !is_selective) {
-                Some(source) => end_all(call, source, &holder.entity().id).await?,
-                None => end_disallowed(call, &holder.members(call).await?).await?,
-            },
-            (None, Some(id)) => end_all(call, deleted_source(call, kind, id)?, id).await?,
-            (None, None) => return Err(not_found(kind.as_str(), name, None, "")),
-        };
+        let found = holder
+            .as_ref()
+            .and_then(|holder| source(holder).zip(Some(holder)));
+        let (source, holder) =
+            found.ok_or_else(|| not_found(input.kind.as_str(), input.name.as_str(), None, ""))?;
+        let notes = end_all(call, source, &holder.entity().id).await?;
         Ok(RevokeSessionsResponse {
             notes: text_list(notes),
         })
     }
 }
 
-/// Requires the permission to end the sessions, and returns their principal unless it was deleted.
+/// Requires the permission to end the sessions, and returns their principal if it exists.
 fn authorize_sessions(
     call: &Call<'_>,
     input: &RevokeSessionsRequest,
 ) -> Result<Option<Holder>, Failure> {
     let (iam, kind, name) = (Iam::new(call)?, input.kind, input.name.as_str());
-    let (is_selective, deleted) = (is_on(input.is_disallowed_only), &input.deleted_id);
-    let action = match (kind, is_selective, deleted) {
-        (HolderType::Role, false, Some(_)) => "iam:DeleteRole",
-        (HolderType::User, false, Some(_)) => "iam:DeleteUser",
-        (HolderType::User, false, None) => "iam:DeleteAccessKey",
-        (HolderType::User, true, None) => "iam:PutUserPolicy",
-        (HolderType::Group, true, None) => "iam:PutGroupPolicy",
-        (HolderType::Role, _, None) => "iam:PutRolePolicy",
-        _ => {
-            return Err(invalid(
-                "A group needs DisallowedOnly, and DeletedId is only for all sessions of a user or role.",
-            ));
+    let action = match kind {
+        HolderType::User => "iam:DeleteAccessKey",
+        HolderType::Role => "iam:PutRolePolicy",
+        HolderType::Group => {
+            return Err(invalid("A group has no sessions. Name a user or a role."));
         }
     };
-    let holder = Holder::read(call, kind, name)?.filter(|_| deleted.is_none());
+    let holder = Holder::read(call, kind, name)?;
     match &holder {
-        Some(holder) if is_selective && may_withdraw(&iam, holder)? => {}
         Some(holder) => holder.require(&iam, action)?,
         None => require_on_missing(&iam, action, kind, name)?,
     }
@@ -109,32 +97,6 @@ fn require_on_missing(
     iam.require(action, &ResourceRef::Own(&arn, &[]), &label)
 }
 
-/// Returns the user or role that had the unique ID `id`, and refuses one that still exists.
-fn deleted_source<'s>(
-    call: &Call<'_>,
-    kind: HolderType,
-    id: &'s str,
-) -> Result<Source<'s>, Failure> {
-    let records = &call.core.records;
-    match kind {
-        HolderType::User if id.starts_with("AIDA") && records.user_with_id(id)?.is_none() => {
-            Ok(Source::User(id))
-        }
-        HolderType::Role if id.starts_with("AROA") && records.role_with_id(id)?.is_none() => {
-            Ok(Source::Role(call.caller.account, id))
-        }
-        _ => Err(invalid(format!(
-            "DeletedId is not the ID of a deleted {}.",
-            kind.as_str()
-        ))),
-    }
-}
-
-/// Returns whether the caller can take permissions from `holder`.
-fn may_withdraw(iam: &Iam<'_>, holder: &Holder) -> Result<bool, Failure> {
-    Ok(holder.may(iam, "iam:Delete{}Policy")? || holder.may(iam, "iam:Detach{}Policy")?)
-}
-
 impl Operation for RevokeAccessKey {
     type Input = RevokeAccessKeyRequest;
     type Output = RevokeAccessKeyResponse;
@@ -157,8 +119,11 @@ impl Operation for RevokeAccessKey {
             false => holder::step(user, name, "DeleteAccessKey", &[key]),
         };
         let stored = call.core.records.access_key(id)?;
+        let iam = Iam::new(call)?;
+        let _guard = iam.lock().await;
         // IAM refuses the key of another user.
-        Iam::new(call)?.run(&step).await?;
+        require_one_left(&iam, &Change::of_step(&iam, &step).await?).await?;
+        iam.run(&step).await?;
         let owner = stored.and_then(|stored| stored.record.user.clone());
         let owner = owner.ok_or(Failure::Conflict)?;
         if !ended_sessions::is_possible(&call.core.records)? {

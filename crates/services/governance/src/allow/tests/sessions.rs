@@ -179,6 +179,8 @@ fn endings(key: &str) -> Vec<(&'static str, Value, &'static str, &'static str)> 
     let sessions = |kind: &str, name: &str| json!({"Type": kind, "Name": name});
     let named = |name: &str| json!({"Principal": name});
     let membership = json!({"Group": "shop", "User": "dave"});
+    let departure =
+        json!({"Operation": "RemoveUserFromGroup", "GroupName": "shop", "UserName": "dave"});
     vec![
         ("RevokeAccessKey", of_key("AllSessions"), "-----", "+++++"),
         ("RevokeAccessKey", of_key("Deactivate"), "-----", "+++++"),
@@ -193,6 +195,7 @@ fn endings(key: &str) -> Vec<(&'static str, Value, &'static str, &'static str)> 
         ("RemovePrincipal", named("first"), "++--+", "++--+"),
         ("RemovePrincipal", named("shop"), "+----", "+----"),
         ("RemoveGroupMember", membership, "+----", "+++++"),
+        ("ApplyIamChange", departure, "+----", "+++++"),
     ]
 }
 
@@ -484,14 +487,10 @@ async fn ending_sessions_needs_the_permissions_of_iam() {
     let (key, sessions) = team.start_all("dave").await;
     let statements = json!([{"Effect": "Allow", "Action": "strongroom:*", "Resource": "*"}]);
     let stranger = team.bench.user_with("stranger", statements).await;
-    let first = team.caller(&sessions[2]).await.unwrap();
-    let deleted = json!({"Type": "role", "Name": "gone", "DeletedId": first.unique_id()});
     for input in [
         json!({"Type": "user", "Name": "dave"}),
         json!({"Type": "user", "Name": "nobody"}),
         json!({"Type": "role", "Name": "first"}),
-        json!({"Type": "group", "Name": "shop", "DisallowedOnly": true}),
-        deleted.clone(),
     ] {
         let refused = team.call(&stranger, "RevokeSessions", input).await;
         check(&refused.unwrap_err(), "AccessDenied");
@@ -505,24 +504,5 @@ async fn ending_sessions_needs_the_permissions_of_iam() {
         let refused = team.call(caller, "RevokeAccessKey", input).await;
         check(&refused.unwrap_err(), error);
     }
-    let refused = team.call(&root, "RevokeSessions", deleted.clone()).await;
-    check(&refused.unwrap_err(), "not the ID of a deleted role");
     assert_eq!(team.validity(&sessions).await, "+++++");
-    team.iam("DeleteRole", &[("RoleName", "first")]).await;
-    assert_eq!(team.validity(&sessions).await, "++-++");
-    team.root("RevokeSessions", deleted).await;
-    assert_eq!(team.validity(&sessions).await, "++--+");
-
-    let id = team.bench.user("dave").user_id;
-    let deleted = json!({"Type": "user", "Name": "dave", "DeletedId": id});
-    let refused = team.call(&root, "RevokeSessions", deleted.clone()).await;
-    check(&refused.unwrap_err(), "not the ID of a deleted user");
-    team.bench.delete_user(ACCOUNT, "dave").await;
-    let refused = team
-        .call(&stranger, "RevokeSessions", deleted.clone())
-        .await;
-    check(&refused.unwrap_err(), "AccessDenied");
-    assert_eq!(team.validity(&sessions).await, "----+");
-    team.root("RevokeSessions", deleted).await;
-    assert_eq!(team.validity(&sessions).await, "-----");
 }

@@ -643,14 +643,13 @@ async fn no_ownership_ends_without_a_choice_about_its_shares() {
         ),
         ("RemovePrincipal", json!({"Principal": "lead"})),
         ("RemovePrincipal", json!({"Principal": "leads"})),
-        ("SettleShares", json!({"Principal": "lead"})),
         (
-            "SettleShares",
-            json!({"Principal": "lead", "Group": "leads"}),
+            "ApplyIamChange",
+            json!({"Operation": "RemoveUserFromGroup", "GroupName": "leads", "UserName": "lead"}),
         ),
         (
-            "SettleShares",
-            json!({"Principal": "leads", "PolicyOnly": true}),
+            "ApplyIamChange",
+            json!({"Operation": "DeleteGroupPolicy", "GroupName": "leads", "PolicyName": "strongroom-access"}),
         ),
     ] {
         for choice in [json!({"Revoke": true}), json!({"HandOverTo": "heir"})] {
@@ -686,9 +685,9 @@ async fn a_revocation_settles_only_the_shares_that_it_names() {
     team.share("secret shopping/db", "read", None)
         .await
         .unwrap();
-    let own = json!({"Principal": "lead", "PolicyOnly": true});
+    let own = json!({"Operation": "DeleteUserPolicy", "UserName": "lead", "PolicyName": "strongroom-access", "Shares": {"Revoke": true}});
     let denial = team
-        .call(&team.bench.user("dave"), "SettleShares", own)
+        .call(&team.bench.user("dave"), "ApplyIamChange", own)
         .await;
     check(&denial.unwrap_err(), "AccessDenied");
     // As at AWS, this leaves the share of shop/db without an owner.

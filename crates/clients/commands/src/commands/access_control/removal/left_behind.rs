@@ -1,159 +1,163 @@
-//! Lists the credentials and the access that a removed user created for others, and that outlast the user.
+//! `user left-behind`, and the same lists at the end of `user remove`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
 use strongroom_aws::strongroom::{
-    EventOutcome, EventPageSize, OperationList, RemovePrincipalResponse, SearchEventsRequest,
+    EventTime, ListLeftBehindRequest, ListLeftBehindResponse, PrincipalName,
 };
-use strongroom_base::input;
+use strongroom_aws::time::iso8601;
+use strongroom_base::{Env, UnixMillis};
 
-use crate::api_client::ApiClient;
-use crate::commands::access_control::{say, texts, to_json};
-use crate::commands::audit::row::text;
-use crate::commands::audit::source::{NO_CALL, Pages};
-use crate::table::{printable, table};
+use crate::api_client::{Api, ApiClient};
+use crate::commands::access_control::{call, say, texts};
+use crate::commands::audit::source;
+use crate::input::identifier;
+use crate::progress::Meter;
+use crate::table::table;
 use crate::{BoxError, output};
 
-/// IAM records its events in this Region.
-pub(super) const IAM_REGION: &str = "us-east-1";
-const PAGE_SIZE: i32 = 500;
-/// The most operations that SearchEvents takes in one filter.
-const OPERATIONS_MAX: usize = 20;
-
 const GIVEN_WITH_ALLOW: &str = "inline policy strongroom-access";
-const KEY_POLICY: &str = "key policy";
-const USER: &[&str] = &["/requestParameters/userName"];
-const GROUP: &[&str] = &["/requestParameters/groupName"];
-const POLICY: &[&str] = &[
-    "/requestParameters/policyName",
-    "/requestParameters/policyArn",
-];
-const ROLE: &[&str] = &["/requestParameters/roleName"];
-const RESOURCE: &[&str] = &[
-    "/resources/0/ARN",
-    "/requestParameters/keyId",
-    "/requestParameters/secretId",
-    "/requestParameters/resourceArn",
-];
 
-/// An operation whose result works without its caller.
-struct Gift {
-    operation: &'static str,
-    what: &'static str,
-    /// The members of an event that can name the result, and its owner.
-    id: &'static [&'static str],
-    owner: &'static [&'static str],
+#[derive(clap::Args)]
+pub(in crate::commands::access_control) struct Arguments {
+    /// The name or unique ID of the user, or the name under which the person signs in
+    #[arg(value_parser = identifier)]
+    name: String,
+    #[command(flatten)]
+    api: Api,
 }
 
-#[rustfmt::skip]
-const GIFTS: [Gift; 21] = [
-    Gift { operation: "CreateAccessKey", what: "access key", id: &["/responseElements/accessKey/accessKeyId"], owner: USER },
-    Gift { operation: "CreateLoginProfile", what: "password", id: &[], owner: USER },
-    Gift { operation: "UpdateLoginProfile", what: "password", id: &[], owner: USER },
-    Gift { operation: "UploadSigningCertificate", what: "signing certificate", id: &["/responseElements/certificate/certificateId"], owner: USER },
-    Gift { operation: "PutUserPolicy", what: "inline policy", id: POLICY, owner: USER },
-    Gift { operation: "PutGroupPolicy", what: "inline policy", id: POLICY, owner: GROUP },
-    Gift { operation: "PutRolePolicy", what: "inline policy", id: POLICY, owner: ROLE },
-    Gift { operation: "AttachUserPolicy", what: "attached policy", id: POLICY, owner: USER },
-    Gift { operation: "AttachGroupPolicy", what: "attached policy", id: POLICY, owner: GROUP },
-    Gift { operation: "AttachRolePolicy", what: "attached policy", id: POLICY, owner: ROLE },
-    Gift { operation: "AddUserToGroup", what: "membership in", id: GROUP, owner: USER },
-    Gift { operation: "CreateRole", what: "trust policy", id: &[], owner: ROLE },
-    Gift { operation: "UpdateAssumeRolePolicy", what: "trust policy", id: &[], owner: ROLE },
-    Gift { operation: "CreateGrant", what: "grant for", id: &["/requestParameters/granteePrincipal"], owner: RESOURCE },
-    Gift { operation: "CreateKey", what: KEY_POLICY, id: &[], owner: RESOURCE },
-    Gift { operation: "ReplicateKey", what: KEY_POLICY, id: &[], owner: &["/responseElements/replicaKeyMetadata/arn", "/resources/0/ARN"] },
-    Gift { operation: "PutKeyPolicy", what: KEY_POLICY, id: &[], owner: RESOURCE },
-    Gift { operation: "PutResourcePolicy", what: "resource policy", id: &[], owner: RESOURCE },
-    Gift { operation: "IssueCertificate", what: "issued certificate", id: &[], owner: &["/responseElements/certificateArn", "/requestParameters/certificateAuthorityArn"] },
-    Gift { operation: "GetAcmeExternalAccountBindingCredentials", what: "ACME credentials", id: &[], owner: &["/requestParameters/acmeExternalAccountBindingArn"] },
-    Gift { operation: "PutBucketPolicy", what: "bucket policy", id: &[], owner: &["/requestParameters/bucketName"] },
-];
+/// All pages of ListLeftBehind.
+#[derive(Default)]
+pub(super) struct LeftBehind {
+    /// The name or ID by which the audit log is searched.
+    principal: String,
+    /// The last time of each value, by its Region, type and name.
+    values: BTreeMap<[String; 3], UnixMillis>,
+    /// The last time of each gift, by what it is and whose.
+    access: BTreeMap<[String; 2], UnixMillis>,
+    gaps: BTreeSet<String>,
+    notes: BTreeSet<String>,
+    last_page: ListLeftBehindResponse,
+}
 
-pub(super) fn list(
-    api_client: &mut ApiClient,
-    user: &RemovePrincipalResponse,
-) -> Result<(), BoxError> {
-    let name = user.arn.as_str().rsplit('/').next().unwrap_or_default();
-    let mut regions = Vec::from_iter(texts(&user.regions));
-    regions.extend(Some(IAM_REGION).filter(|region| !texts(&user.regions).any(|it| it == *region)));
-    let (mut found, mut gaps) = (BTreeMap::new(), BTreeSet::new());
-    let searches = regions.into_iter().flat_map(|region| {
-        GIFTS
-            .chunks(OPERATIONS_MAX)
-            .map(move |gifts| (region, gifts))
-    });
-    for (region, gifts) in searches {
-        let operations = gifts.iter().map(|gift| gift.operation.into());
-        let request = SearchEventsRequest {
-            principal: Some(user.id.as_str().into()),
-            outcome: Some(EventOutcome::Success),
-            operations: Some(OperationList(operations.collect())),
-            limit: Some(EventPageSize(PAGE_SIZE)),
-            ..SearchEventsRequest::default()
+pub(in crate::commands::access_control) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    let mut api_client = source::open(&arguments.api, None)?;
+    let name = arguments
+        .name
+        .strip_prefix("user/")
+        .unwrap_or(&arguments.name);
+    let found = LeftBehind::read(&mut api_client, name, None)?;
+    found.print()?;
+    match found.gaps.is_empty() {
+        true => Ok(()),
+        false => Err("the lists may be incomplete".into()),
+    }
+}
+
+impl LeftBehind {
+    /// Covers everybody who has had this `name`, unless `user` gives a unique ID and its creation.
+    pub(super) fn read(
+        api_client: &mut ApiClient,
+        name: &str,
+        user: Option<(&str, EventTime)>,
+    ) -> Result<Self, BoxError> {
+        let (id, created) = user.unzip();
+        let mut request = ListLeftBehindRequest {
+            principal: name.into(),
+            id: id.map(PrincipalName::from),
+            created,
+            marker: None,
         };
-        api_client.go_to_region(&input::region(region)?)?;
-        let mut pages = Pages::new(to_json(&request)?);
-        while let Some(events) = pages.read(api_client)? {
-            for event in events {
-                let event: Value = serde_json::from_str(&event)?;
-                if let Some(gift) = describe(&event, name) {
-                    // The newest event comes first.
-                    found
-                        .entry(gift)
-                        .or_insert_with(|| text(&event, &["/eventTime"]).to_owned());
-                }
+        let mut all = Self {
+            principal: id.unwrap_or(name).to_owned(),
+            ..Self::default()
+        };
+        let mut meter = Meter::counting("audit events", None, &Env::system());
+        loop {
+            let page: ListLeftBehindResponse = call(api_client, "ListLeftBehind", &request)?;
+            meter.advance(
+                page.record_count
+                    .map_or(0, |count| count.0.unsigned_abs().into()),
+            );
+            request.marker.clone_from(&page.next_marker);
+            all.add(page);
+            if request.marker.is_none() {
+                return Ok(all);
             }
         }
-        for gap in pages
-            .coverage
-            .gaps
-            .iter()
-            .filter(|gap| !gap.starts_with(NO_CALL))
-        {
-            gaps.insert(format!("The list for {region} may be incomplete: {gap}"));
+    }
+
+    /// Returns the Regions in which the person may have called.
+    pub(super) fn regions(&self) -> impl Iterator<Item = &str> {
+        texts(&self.last_page.regions)
+    }
+
+    pub(super) fn print(&self) -> Result<(), BoxError> {
+        for line in self.gaps.iter().chain(&self.notes) {
+            say(line)?;
         }
+        self.print_values()?;
+        self.print_access()
     }
-    gaps.iter().try_for_each(|gap| say(gap))?;
-    // Printed with every list, so that a short one is no all-clear for the other operations.
-    say(&format!(
-        "Only the usual ways to leave access behind were examined: access keys, passwords, certificates, ACME credentials, \
-         grants, group memberships, and policies that were put or attached. For all calls in a Region, run \
-         `strongroom audit list --principal {} --region REGION`.",
-        printable(user.id.as_str())
-    ))?;
-    if found.is_empty() {
-        return say(
-            "The audit log shows no credential, grant or resource policy of these kinds that this user made for others.",
-        );
+
+    fn add(&mut self, page: ListLeftBehindResponse) {
+        for value in &page.values.0 {
+            let key =
+                [&value.region, &value.kind, &value.name].map(|text| text.as_str().to_owned());
+            keep_latest(&mut self.values, key, value.time);
+        }
+        for given in &page.access.0 {
+            let key = [&given.what, &given.owner].map(|text| text.as_str().to_owned());
+            keep_latest(&mut self.access, key, given.time);
+        }
+        self.gaps
+            .extend(texts(&page.incomplete_reasons).map(str::to_owned));
+        self.notes.extend(texts(&page.notes).map(str::to_owned));
+        self.last_page = page;
     }
-    say("Review these, which the user made, and which work until somebody removes them:")?;
-    let has_allowed = found.keys().any(|(what, _)| what == GIVEN_WITH_ALLOW);
-    let rows = found
-        .into_iter()
-        .map(|((what, owner), time)| [what, owner, time]);
-    output::print(&table(["WHAT", "OF", "TIME"], &Vec::from_iter(rows)))?;
-    if has_allowed {
+
+    fn print_values(&self) -> Result<(), BoxError> {
+        say(self.last_page.values_examined.as_str())?;
+        if self.values.is_empty() {
+            return say("The audit log shows no such value that this user read or wrote.");
+        }
+        say("Rotate these values, which the user has read or written:")?;
+        let rows = self.values.iter().map(|([region, kind, name], time)| {
+            [kind.clone(), name.clone(), region.clone(), iso8601(*time)]
+        });
+        let headings = ["TYPE", "NAME", "REGION", "LAST TIME"];
+        Ok(output::print(&table(headings, &Vec::from_iter(rows)))?)
+    }
+
+    fn print_access(&self) -> Result<(), BoxError> {
         say(&format!(
-            "The {GIVEN_WITH_ALLOW} holds everything that `allow` gave its holder. \
-             List that with `strongroom access NAME`, and remove parts with `strongroom revoke`."
+            "{} For all calls in a Region, run `strongroom audit list --principal {} --region REGION`.",
+            self.last_page.access_examined.as_str(),
+            self.principal
         ))?;
+        if self.access.is_empty() {
+            return say(
+                "The audit log shows no credential, grant or resource policy of these kinds that this user made for others.",
+            );
+        }
+        say("Review these, which the user made, and which work until somebody removes them:")?;
+        let rows = self
+            .access
+            .iter()
+            .map(|([what, owner], time)| [what.clone(), owner.clone(), iso8601(*time)]);
+        output::print(&table(["WHAT", "OF", "TIME"], &Vec::from_iter(rows)))?;
+        if self.access.keys().any(|[what, _]| what == GIVEN_WITH_ALLOW) {
+            say(&format!(
+                "The {GIVEN_WITH_ALLOW} holds everything that `allow` gave its holder. \
+                 List that with `strongroom access NAME`, and remove parts with `strongroom revoke`."
+            ))?;
+        }
+        Ok(())
     }
-    Ok(())
 }
 
-/// Returns what `event` has left, and its owner, unless that was the user called `name`.
-fn describe(event: &Value, name: &str) -> Option<(String, String)> {
-    let operation = text(event, &["/eventName"]);
-    let gift = GIFTS.iter().find(|gift| gift.operation == operation)?;
-    let owner = text(event, gift.owner);
-    let is_own = gift.owner == USER && (owner.is_empty() || owner.eq_ignore_ascii_case(name));
-    // A service retires the grants that it makes for its caller.
-    let is_of_service = !text(event, &["/userIdentity/invokedBy"]).is_empty();
-    let is_default =
-        gift.what == KEY_POLICY && text(event, &["/requestParameters/policy"]).is_empty();
-    let what = format!("{} {}", gift.what, text(event, gift.id));
-    (!is_own && !is_of_service && !is_default)
-        .then(|| (what.trim_end().to_owned(), owner.to_owned()))
+fn keep_latest<K: Ord>(times: &mut BTreeMap<K, UnixMillis>, key: K, EventTime(time): EventTime) {
+    let latest = times.entry(key).or_insert(time);
+    *latest = time.max(*latest);
 }

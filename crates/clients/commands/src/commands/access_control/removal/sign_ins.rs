@@ -5,26 +5,24 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use strongroom_audit::cloudtrail::{STARTED_BY, session_name};
-use strongroom_aws::strongroom::{
-    EventOutcome, EventPageSize, OperationList, RemovePrincipalResponse, SearchEventsRequest,
-};
+use strongroom_aws::strongroom::{EventOutcome, EventPageSize, OperationList, SearchEventsRequest};
 use strongroom_base::input;
 
-use super::left_behind::IAM_REGION;
 use crate::BoxError;
 use crate::api_client::ApiClient;
-use crate::commands::access_control::{texts, to_json};
+use crate::commands::access_control::to_json;
 use crate::commands::audit::row::text;
 use crate::commands::audit::source::Pages;
 use crate::table::printable;
 
 const PAGE_SIZE: i32 = 500;
 
-pub(super) fn require_known(
+pub(super) fn require_known<'r>(
     api_client: &mut ApiClient,
-    person: &RemovePrincipalResponse,
+    name: &str,
+    regions: impl Iterator<Item = &'r str>,
 ) -> Result<(), BoxError> {
-    let (name, mut others) = (person.id.as_str(), BTreeSet::new());
+    let mut others = BTreeSet::new();
     let request = SearchEventsRequest {
         outcome: Some(EventOutcome::Success),
         principal: Some(name.into()),
@@ -32,7 +30,7 @@ pub(super) fn require_known(
         limit: Some(EventPageSize(PAGE_SIZE)),
         ..SearchEventsRequest::default()
     };
-    for region in BTreeSet::from_iter(texts(&person.regions).chain([IAM_REGION])) {
+    for region in regions {
         api_client.go_to_region(&input::region(region)?)?;
         let mut pages = Pages::new(to_json(&request)?);
         while let Some(events) = pages.read(api_client)? {
