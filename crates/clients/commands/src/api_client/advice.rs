@@ -249,6 +249,10 @@ fn after_refusal(
              `strongroom key enable` restore it"
                 .to_owned(),
         ),
+        "IncorrectKeyMaterialException" => Some(
+            "to give a symmetric key different material, pass --new-material to `key import`"
+                .to_owned(),
+        ),
         "DisabledException" => Some(format!("enable it: strongroom key enable {}", key?)),
         "KMSInvalidStateException" => {
             Some(format!("check its state: strongroom key describe {}", key?))

@@ -62,8 +62,9 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), BoxError> 
         shares: arguments.shares.choice(),
         is_dry_run: Some(Switch(true)),
     };
-    let plan: RemovePrincipalResponse = call(&mut api_client, "RemovePrincipal", &input).map_err(
-        |error| match kind == HolderType::User && error.to_string().starts_with("There is no user")
+    let plan: RemovePrincipalResponse =
+        call(&mut api_client, "RemovePrincipal", &input).map_err(|error| {
+            match kind == HolderType::User && error.to_string().starts_with("There is no user")
         {
             true => format!(
                 "{error}\n  for a person who signs in through an identity provider, pass --sso\n  \
@@ -71,8 +72,8 @@ pub(super) fn run(kind: HolderType, arguments: &Remove) -> Result<(), BoxError> 
             )
             .into(),
             false => error,
-        },
-    )?;
+        }
+        })?;
     note(&format!(
         "{} holds{}",
         plan.arn.as_str(),

@@ -15,7 +15,7 @@ use crate::{BoxError, output, platform};
 pub(super) const COMPONENTS_MAX: u8 = 9;
 const KEY_BYTES: usize = 32;
 const DIGITS: usize = 2 * KEY_BYTES;
-/// A run of this many bytes `00` or `FF` is padding. One random component in 2^58 has such a run.
+/// This many bytes `00`, or as many `FF`, are padding. Fewer than one random component in 2^39 has them.
 const PADDING_BYTES: usize = 8;
 /// Room for a component with a separator of several bytes after each digit.
 const LINE_BYTES_MAX: usize = 512;
@@ -193,10 +193,11 @@ fn is_xor_of(component: &[u8], others: &[[u8; KEY_BYTES]], subset: u32) -> bool 
 
 /// Returns whether `component` is a piece of a key that was filled up to the full length.
 fn is_padded(component: &[u8]) -> bool {
-    component.windows(PADDING_BYTES).any(|run| {
-        let differences = |filler: u8| run.iter().fold(0, |any, byte| any | (byte ^ filler));
-        differences(0x00) == 0 || differences(0xff) == 0
-    })
+    let count = |filler: u8| -> usize {
+        let matches = component.iter().map(|byte| usize::from(*byte == filler));
+        matches.sum()
+    };
+    count(0x00).max(count(0xff)) >= PADDING_BYTES
 }
 
 /// Returns zeros that stay out of swap, and are wiped on drop. They must never grow.

@@ -120,6 +120,13 @@ fn combine(arguments: &Arguments, target: &str, count: u8) -> Result<Material, B
             )
             .into());
         }
+        // This fails if the key's state or the caller's permissions rule out an import.
+        get_parameters(
+            &mut api_client,
+            text(&key, "Arn"),
+            "RSAES_OAEP_SHA_256",
+            "RSA_2048",
+        )?;
     }
     components::ask(count).map(Material::new)
 }
@@ -184,12 +191,7 @@ fn import(
     key: &str,
     material: &Material,
 ) -> Result<(), BoxError> {
-    let input = json!({
-        "KeyId": key,
-        "WrappingAlgorithm": material.wrapping_algorithm(),
-        "WrappingKeySpec": "RSA_4096",
-    });
-    let parameters = api_client.call(&Asked::about("GetParametersForImport", key), &input)?;
+    let parameters = get_parameters(api_client, key, material.wrapping_algorithm(), "RSA_4096")?;
     let wrapped = material
         .wrap(&blob(&parameters, "PublicKey")?)
         .ok_or("the server returned an unusable wrapping key")?;
@@ -208,4 +210,14 @@ fn import(
     api_client
         .call(&Asked::about("ImportKeyMaterial", key), &input)
         .map(drop)
+}
+
+fn get_parameters(
+    api_client: &mut ApiClient,
+    key: &str,
+    algorithm: &str,
+    spec: &str,
+) -> Result<Value, BoxError> {
+    let input = json!({"KeyId": key, "WrappingAlgorithm": algorithm, "WrappingKeySpec": spec});
+    api_client.call(&Asked::about("GetParametersForImport", key), &input)
 }

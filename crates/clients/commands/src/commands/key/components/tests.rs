@@ -76,6 +76,8 @@ fn a_padded_part_of_a_key_is_refused() {
             let expected = (run > 7).then_some(Fault::Padded);
             assert_eq!(enter(2, &[&typed]).err(), expected, "{typed}");
         }
+        let alternating = ["a5", filler].concat().repeat(KEY_BYTES / 2);
+        assert_eq!(enter(2, &[&alternating]), Err(Fault::Padded));
     }
 }
 
