@@ -1,11 +1,15 @@
 """The slots that three nodes share. hardware/long kills a node at every step of a change."""
 
+import json
+import os
 import pathlib
+import subprocess
 from collections.abc import Iterator
 
 import pytest
 from custodians import Custodian
-from nodes import running
+from nodes import ACCOUNT, running
+from pages import free_ports
 from slot_kills import interrupt
 from slots import SHARES, Server
 from swtpm import Swtpm
@@ -89,3 +93,17 @@ def test_custodians_test_their_slot_on_different_nodes(tmp_path_factory: pytest.
         for node in nodes:
             node.ends("shares_untested")
         assert "unseals the server" in first.node.command("slot", "test", "held", shares[1])
+
+        # One node's report names the stored secret of another, and the node that cannot be asked.
+        first.node.settings["console"] = {"listen": f"127.0.0.1:{free_ports(1)[0]}", "status_accounts": [ACCOUNT]}
+        first.node.configure()
+        first.restart()
+        first.configure()
+        second.stop()
+        root = nodes.root
+        settings = {"AWS_ACCESS_KEY_ID": root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": root["SecretAccessKey"]}
+        command = [first.node.program, "report", "--format", "json", "--endpoint-url", first.node.endpoint]
+        report = json.loads(subprocess.check_output(command, env=os.environ | settings))
+        stored = [slot["name"] for slot in report["unseal_slots"] if "[seal]" in slot["name"]]
+        assert stored == [f"[seal] of node {leader.node.name}"]
+        assert f"auto-unseal of node {second.node.name} is not checked" in json.dumps(report)

@@ -5,6 +5,7 @@
 //! state, so any node can serve the next page. The report reveals nothing that the caller could not
 //! read with other operations, except the unseal slots, which only the operator's accounts see.
 
+mod auto_unseal;
 mod credentials;
 mod csv;
 mod exposure;
@@ -42,7 +43,8 @@ use listing::After;
 use model::{Scope, Section, Summary};
 use page::Page;
 
-pub use slots::AutoUnsealSource;
+pub use auto_unseal::AutoUnsealSource;
+pub(crate) use auto_unseal::serve;
 
 pub(super) struct GetKeyReport;
 

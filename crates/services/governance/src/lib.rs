@@ -59,6 +59,7 @@ const USED_KEYS_JOB: &str = "the keys that buckets, trails and clients have used
 
 /// The operations of Strongroom's own API.
 pub static DEFINITION: Definition = Definition {
+    serve_nodes: key_report::serve,
     jobs: &[
         Job::routine::<needed_keys::Watch>(needed_keys::JOB).even_on_hold(),
         Job::new(USED_KEYS_JOB, Schedule::Tick, |core| {

@@ -5,21 +5,19 @@
 
 use strongroom_aws::time::iso8601;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Cause, Failure};
+use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::custodians::{CustodianRecord, CustodiansRecord};
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::status::SealKind;
 
+use super::auto_unseal;
 use super::findings::{CUSTODY_UNCONFIRMED, NO_SPLIT_KNOWLEDGE};
 use super::model::{CustodianEntry, SlotEntry};
 use super::page::Page;
 
 const NOT_LISTED: &str = "Unseal slots are not checked for this account. An operator can add it to \
                           status_accounts in the [console] table.";
-
-/// Returns whether `[seal]` names a stored passphrase or shares, or `None` once the server is gone.
-pub struct AutoUnsealSource(pub Box<dyn Fn() -> Option<bool> + Send + Sync>);
 
 /// Adds all slots to `page`, if the caller may see them.
 pub(super) async fn add(call: &Call<'_>, page: &mut Page<'_>) -> Result<(), Failure> {
@@ -40,20 +38,7 @@ pub(super) async fn add(call: &Call<'_>, page: &mut Page<'_>) -> Result<(), Fail
     let slots = core.key_process.call(&GetStatus {}).await?.slots.0;
     let mut entries = Vec::from_iter(slots.iter().map(|slot| describe(slot, &record.custodians)));
     entries.extend(describe_removed(&record, &slots));
-    let absent = || AutoUnsealSource(Box::new(|| None));
-    let has_stored_secret = (core.extensions.get_or_insert_with(absent).0)();
-    if has_stored_secret.ok_or(Cause::Invariant("a call has no server"))? {
-        entries.push(SlotEntry {
-            name: "[seal]".to_owned(),
-            kind: "auto-unseal",
-            threshold: None,
-            custodians: Vec::new(),
-            findings: vec![NO_SPLIT_KNOWLEDGE.with(
-                "The server's configuration names a stored passphrase or shares, which it uses \
-                 without their holders.",
-            )],
-        });
-    }
+    entries.extend(auto_unseal::describe(core, page).await?);
     page.add_slots(&entries);
     Ok(())
 }
@@ -107,9 +92,10 @@ fn describe_removed(record: &CustodiansRecord, slots: &[SlotStatus]) -> Vec<Slot
         threshold: None,
         custodians: Vec::new(),
         findings: vec![NO_SPLIT_KNOWLEDGE.with(format!(
-            "Backups and journal files from before its removal at {} open without custodians. \
-             Destroy them and every copy of its secret. The server cannot verify that, so this \
-             finding stays.",
+            "Its secret opens the backups, journal files and copies of hsm.seal from before its \
+             removal at {}, and with one of those, parts of later backups too. Destroy those \
+             files and every copy of the secret, and retire the domain key of that time. The \
+             server cannot verify all that, so this finding stays.",
             iso8601(removed.time.into())
         ))],
     }))
