@@ -159,7 +159,7 @@ def test_a_running_server_keeps_its_former_slot_until_two_custodians_have_tested
     process = server.start()
     server.wait_until_unsealed()
     add, test, remove = (block(PAGE, f"strongroom slot {verb}") for verb in ("add", "test", "remove"))
-    remove = f"{remove.strip()} --allow-sealed-start"
+    remove = remove.strip()
     home = server.home / "operator"
 
     assert machine.attempt("operator", add, "a wrong passphrase\n").returncode == 1
@@ -179,9 +179,11 @@ def test_a_running_server_keeps_its_former_slot_until_two_custodians_have_tested
     server.wait_until_unsealed()
     assert "not tested yet" in machine.run("bob", test)
     assert conditions(server)["shares_untested"] == "critical"
-    assert "have never opened it" in machine.attempt("operator", remove, passphrase).stderr
+    assert "have never opened it" in machine.attempt("operator", f"{remove} --allow-sealed-start", passphrase).stderr
     assert "now counts as tested" in machine.run("carol", test)
     assert "shares_untested" not in conditions(server)
+    assert "remove [seal] from the configuration" in machine.attempt("operator", remove, passphrase).stderr
+    server.config.write_text(re.sub(r"(?m)^\[seal\]\n(?:[^[\n].*\n|\n)*", "", server.config.read_text()))
     assert "file or credential that [seal] named" in machine.run("operator", remove, passphrase)
     assert "initial" not in findings(server)
     assert findings(server)["initial (removed)"] == {"no-split-knowledge"}
@@ -196,7 +198,7 @@ def test_a_running_server_keeps_its_former_slot_until_two_custodians_have_tested
         machine.copy(home / f"officers-2-share-{number}.age", name, "new.age")
         machine.run(name, test.replace("share.age", "new.age"))
     machine.run("operator", f"{remove.replace('initial', 'officers')} --secret-file -", shares)
-    assert findings(server).keys() - {"[seal]"} == {"officers-2", "initial (removed)"}
+    assert findings(server).keys() == {"officers-2", "initial (removed)"}
 
 
 def test_setup_refuses_before_it_changes_anything(server: NewServer) -> None:

@@ -189,8 +189,8 @@ fn remove(removal: &Removal) -> Result<(), BoxError> {
     let (status, slots) = open_server(server)?;
     let (slot, data) = (&find(&slots, name)?.info, server.data()?);
     let source = server.unseal_sources()?.secret;
-    refuse_if_needed(removal, &slots, slot)?;
     let custodians = server.ask(request::ListSlots {})?.custodians;
+    refuse_if_needed(removal, &slots, slot, !custodians.is_empty())?;
     let mut prover = Prover::ask(server, &slots, removal.secret_file.as_deref())?;
     apply(
         server,
@@ -218,17 +218,20 @@ fn remove(removal: &Removal) -> Result<(), BoxError> {
          If someone else knows its secret, run `{}` and retire the old epochs.",
         server.command("domain rotate")
     )?;
-    if !custodians.is_empty() && custodians.iter().all(|custodian| custodian.slot != name) {
+    let had_no_custodians = custodians.iter().all(|custodian| custodian.slot != name);
+    if !custodians.is_empty() && had_no_custodians && SlotKey::split(&slot.hardware).is_none() {
         writeln!(
             Standard,
-            "One person can still open those backups. Once the custodians have opened a new backup, \
-             destroy the earlier ones, their journal files, and every copy of this slot's secret, \
-             including any file or credential that [seal] named."
+            "One person can still open those files, and with them parts of later backups. Rotate \
+             and retire the domain key, and have the custodians open a new backup. Then destroy \
+             the earlier backups, journal files and copies of hsm.seal, and every copy of this \
+             slot's secret, including any file or credential that [seal] named."
         )?;
     }
     if let Some(source) = source.filter(|_| removal.allow_sealed_start && !slot.kind.is_hardware())
     {
         let remedy = match source {
+            _ if !custodians.is_empty() => "remove [seal]".to_owned(),
             Source::Kms(_) => format!("run `{}`", server.command("encrypt-secret")),
             Source::Credential(_) | Source::File(_) => "replace it".to_owned(),
         };
@@ -248,6 +251,7 @@ fn refuse_if_needed(
     removal: &Removal,
     slots: &[SlotStatus],
     removed: &SlotInfo,
+    has_custodians: bool,
 ) -> Result<(), BoxError> {
     let (server, name) = (&removal.server, removed.name.as_str());
     let is_other_recovery = |slot: &SlotStatus| {
@@ -257,6 +261,11 @@ fn refuse_if_needed(
     if !slots.iter().any(is_other_recovery) {
         return Ok(());
     }
+    // Shares that are stored together would defeat the purpose of their custodians.
+    let remedy = match has_custodians {
+        true => "remove [seal] from the configuration",
+        false => "give [seal] the secret or device of another slot",
+    };
     if !removal.allow_sealed_start {
         let request = request::ListSlotDependents {
             name: name.to_owned(),
@@ -265,8 +274,8 @@ fn refuse_if_needed(
         if !causes.is_empty() {
             return Err(format!(
                 "slot {name} was not removed, because the next start could stay sealed: {}\n  \
-                 give [seal] the secret or device of another slot first, which needs no restart \
-                 unless it is a systemd credential, or pass --allow-sealed-start",
+                 {remedy} first, which needs no restart unless it names a systemd credential, or \
+                 pass --allow-sealed-start",
                 causes.join("; ")
             )
             .into());
@@ -286,8 +295,7 @@ fn refuse_if_needed(
     Err(format!(
         "slot {name} was not removed, because a standby seals at once if its [seal] opens only \
          this slot, which cannot be checked from here: {}\n  \
-         give [seal] the secret or device of another slot on each standby, and then pass \
-         --allow-sealed-standby",
+         {remedy} on each standby, and then pass --allow-sealed-standby",
         names.join(", ")
     )
     .into())

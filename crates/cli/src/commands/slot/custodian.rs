@@ -53,6 +53,7 @@ pub(super) fn test(
     file: Option<&Path>,
 ) -> Result<(), BoxError> {
     let (name, mut is_tested) = (&slot.info.name, slot.is_tested);
+    let mut is_opened = false;
     for share in read_shares(file)? {
         let verifier = ShareKey::of(&share).verifier();
         let holder = custodians.iter().find(|it| it.verifier == verifier);
@@ -76,13 +77,18 @@ pub(super) fn test(
         if !is_tested {
             is_tested = finish_test(server, name, &share)?;
         }
-        if progress.outcome == "opened" {
+        is_opened = progress.outcome == "opened";
+        if is_opened {
             writeln!(Standard, "Slot {name} unseals the server.")?;
             break;
         }
     }
     match (slot.is_tested, is_tested) {
-        (true, _) => Ok(()),
+        (true, _) if is_opened => Ok(()),
+        (true, _) => Ok(writeln!(
+            Standard,
+            "The test is not complete: another custodian must run this command."
+        )?),
         (false, true) => Ok(writeln!(Standard, "Slot {name} now counts as tested.")?),
         (false, false) => Ok(writeln!(
             Standard,
