@@ -10,7 +10,8 @@ pub(super) const FIPS_MECHANISM: &str = "The cluster's FIPS mode or the key's ru
 
 /// Why admins must approve a command for which the policies ask for no approval.
 pub(super) const KEY_QUORUM: &str = "Quorum approval is required for this operation, because it \
-    could defeat the quorum of a key: two admins with registered keys must approve";
+    could defeat the quorum of a key or the cluster's protection: two admins with registered keys \
+    must approve";
 
 /// Returns the cause and remedy of `code` if they are specific to the command `C`.
 pub(super) fn find<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
@@ -85,10 +86,10 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             ErrorCode::ArgumentsBad,
         ) => "There is no such user with this role: see user list",
         (api::DeleteUser::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum, which is at least two while a key has one; for a crypto user, have its shared keys shared with another user first"
+            "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum, which is at least two while a key has one or the cluster is protected; for a crypto user, have its shared keys shared with another user first"
         }
         (api::SetMfaKey::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few admins would be left for the quorum: register another admin's key, or lower the quorum, which is at least two while a key has one"
+            "Too few admins would be left for the quorum: register another admin's key, or lower the quorum, which is at least two while a key has one or the cluster is protected"
         }
         (api::SetMfaKey::NUMBER, ErrorCode::PublicKeyInvalid) => {
             "The public key must be an RSA key of 2048 bits"
@@ -116,7 +117,10 @@ fn cluster_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
              cluster"
         }
         (api::SetLockoutPolicy::NUMBER, ErrorCode::ActionProhibited) => {
-            "The cluster has a key with a quorum, which wrong passwords must not destroy: keep the policy lock"
+            "The cluster is protected or has a key with a quorum, so wrong passwords must not erase it: keep the policy lock"
+        }
+        (api::Zeroize::NUMBER, ErrorCode::ActionProhibited) => {
+            "The cluster is protected: remove the HSM with `aws cloudhsmv2 delete-hsm`, or first run `strongroom key unprotect --cluster ID`"
         }
         (api::NewToken::NUMBER, ErrorCode::ActionProhibited) => {
             "This key has no quorum value, so it needs no token"
@@ -171,12 +175,14 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "Too few of the key's users can approve: each approver must first run user register-key, and be its owner or in --share-crypto-users"
         }
         (api::DestroyObject::NUMBER, ErrorCode::ActionProhibited) => {
-            "The key has destroyable=false"
+            "The key has destroyable=false, or it belongs to kmsuser in a protected cluster, where only KMS deletes such keys"
         }
         (api::DestroyObject::NUMBER, ErrorCode::ObjectHandleInvalid) => {
             "There is no such key, or it is not yours: admins can delete only keys that have a quorum"
         }
-        (api::SetAttributes::NUMBER, ErrorCode::ActionProhibited) => "The key has modifiable=false",
+        (api::SetAttributes::NUMBER, ErrorCode::ActionProhibited) => {
+            "The key has modifiable=false, or it belongs to kmsuser in a protected cluster"
+        }
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ActionProhibited) => {
             "Session keys and public keys cannot be shared"
         }

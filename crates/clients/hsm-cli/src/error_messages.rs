@@ -39,7 +39,7 @@ fn text(code: ErrorCode) -> &'static str {
         }
         ErrorCode::PinIncorrect => "The username, role or password is wrong",
         ErrorCode::PinLocked => {
-            "The user is locked after too many wrong passwords: an admin unlocks it with user unlock or user change-password"
+            "The user is locked after too many wrong passwords: an admin unlocks it with user unlock or user change-password, and in a protected cluster the lock ends after 30 minutes"
         }
         ErrorCode::PinLengthRange => "The password must have 8 to 32 characters",
         ErrorCode::PinInvalid => "The password must be UTF-8 without control characters",

@@ -14,6 +14,7 @@ const WAITING_MAX: usize = 256;
 
 pub(crate) const LOGIN: &str = "CN_LOGIN";
 pub(crate) const CHANGE_PASSWORD: &str = "CN_CHANGE_PSWD";
+pub(crate) const UNLOCK_USER: &str = "CN_UNLOCK_USER";
 
 /// A password that awaits verification.
 pub(crate) struct Attempt {

@@ -23,6 +23,7 @@ use crate::channel;
 use crate::cluster::ClusterKeys;
 use crate::cluster_certificates;
 use crate::hsm::{ClusterState, Hsm, Loading, Startup};
+use crate::lockouts::Lockouts;
 use crate::read_set::ReadSet;
 use crate::records::{Record, Records, USERS_MAX, identity};
 use crate::users::{Password, User, Verifier};
@@ -130,6 +131,9 @@ impl Hsm {
             api::DescribeKeys::NUMBER => run(request, out, |api::DescribeKeys { after, limit }| {
                 Ok(self.require_state()?.records().describe_keys(after, limit))
             }),
+            api::SetProtection::NUMBER => run(request, out, |command: api::SetProtection| {
+                self.set_protection(command.is_protected)
+            }),
             _ => Err(Code::UnknownCommand),
         }
     }
@@ -186,6 +190,29 @@ impl Hsm {
             }
         }
         (state.changes).catch_up((staged, command.head), &state.records, &state.keys)
+    }
+
+    fn set_protection(&self, is_protected: bool) -> Outcome<()> {
+        let Some(state) = self.state.get() else {
+            let mut startup = self.startup();
+            let loading = startup.loading.as_mut().ok_or(Code::Sealed)?;
+            loading.records.set_protected(is_protected);
+            return Ok(());
+        };
+        // A writer would make every command wait.
+        if state.records().is_protected() != is_protected {
+            let records = state.records.write();
+            let mut records = records.unwrap_or_else(PoisonError::into_inner);
+            records.set_protected(is_protected);
+        }
+        if is_protected {
+            let now = self.clock.monotonic();
+            let unlocks = state.lockouts.end_due(&state.records(), now);
+            for unlock in unlocks {
+                state.changes.submit(unlock);
+            }
+        }
+        Ok(())
     }
 
     fn require_state(&self) -> Outcome<&ClusterState> {
@@ -383,6 +410,7 @@ impl Hsm {
             applications: Applications::default(),
             ticket_logins: Default::default(),
             attempts: Attempts::default(),
+            lockouts: Lockouts::default(),
             tls: tls.map_err(|_| Code::Failed)?,
         };
         self.state.set(state).map_err(|_| Code::NotEmpty)

@@ -20,6 +20,7 @@ use crate::changes::{CommitQueue, Staged};
 use crate::cluster::ClusterKeys;
 use crate::jobs::{Job, Worker};
 use crate::lease::Lease;
+use crate::lockouts::Lockouts;
 use crate::memory::MemoryBudget;
 use crate::records::Records;
 use crate::ticket_logins::TicketLogins;
@@ -96,6 +97,7 @@ pub(crate) struct ClusterState {
     pub(crate) applications: Applications,
     pub(crate) ticket_logins: Arc<TicketLogins>,
     pub(crate) attempts: Attempts,
+    pub(crate) lockouts: Lockouts,
     pub(crate) tls: Arc<ServerConfig>,
 }
 

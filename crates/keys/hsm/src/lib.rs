@@ -19,6 +19,7 @@ mod hsm;
 mod inventory;
 mod jobs;
 mod lease;
+mod lockouts;
 mod material;
 mod mechanisms;
 mod memory;

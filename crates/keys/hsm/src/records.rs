@@ -183,6 +183,8 @@ pub(crate) struct Records {
     used_requests: Arc<UsedRequests>,
     identities: HashMap<u64, Identity>,
     access_revision: u64,
+    /// Whether the cluster is protected. The service reports this, and no record stores it.
+    is_protected: bool,
     /// Objects go in this heap's ordinary memory, because they can be numerous and their key
     /// material is sealed.
     heap: Option<&'static Heap>,
@@ -249,6 +251,16 @@ impl Records {
 
     pub(crate) fn policies(&self) -> Policies {
         self.policies
+    }
+
+    pub(crate) fn is_protected(&self) -> bool {
+        self.is_protected
+    }
+
+    /// Begins or ends the protection. Commands of admins that await their commit then run again.
+    pub(crate) fn set_protected(&mut self, is_protected: bool) {
+        self.is_protected = is_protected;
+        self.access_revision += 1;
     }
 
     /// Returns the token label, if an application has set one.

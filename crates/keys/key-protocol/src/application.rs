@@ -28,6 +28,8 @@ pub const PASSWORD_LENGTH_MIN: usize = 8;
 pub const PASSWORD_LENGTH_MIN_IN_DEVELOPMENT: usize = 4;
 /// The number of consecutive wrong passwords that locks a user out.
 pub const ATTEMPTS_MAX: u8 = 5;
+/// The crypto user that owns the keys of a custom key store.
+pub const KEY_STORE_USER: &str = "kmsuser";
 /// The highest quorum value.
 pub const QUORUM_MAX: u8 = 8;
 /// The default lifetime of a quorum token: 10 minutes.

@@ -166,6 +166,12 @@ commands! {
         /// The maximum number of keys. The HSM returns no more than fit into a frame.
         limit: u8,
     } -> Keys;
+    /// Reports whether the cluster is protected. The service sends it before Serve, and then each
+    /// second. Each time, the HSM of a protected cluster also ends the lockouts that are due.
+    43 SetProtection {
+        /// Whether destroying the cluster needs approval.
+        is_protected: bool,
+    } -> ();
 }
 
 crate::message! {

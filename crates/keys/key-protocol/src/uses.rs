@@ -9,6 +9,8 @@ pub const LABEL_BYTES_MAX: usize = 128;
 pub const SOURCE_BYTES_MAX: usize = 39;
 /// The source of a local application is this prefix and the number of its Unix user.
 pub const LOCAL_USER_PREFIX: &str = "uid:";
+/// The source of a custom key store is its ID, which has this prefix.
+pub const KEY_STORE_PREFIX: &str = "cks-";
 /// Begins the message that names the source of a connection. No TLS record begins with this byte.
 pub const ANNOUNCEMENT: u8 = b'@';
 

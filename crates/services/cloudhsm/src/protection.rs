@@ -1,5 +1,5 @@
-//! ProtectCluster and UnprotectCluster of Strongroom's own API. `guards` decides what a protection
-//! covers.
+//! ProtectCluster and UnprotectCluster of Strongroom's own API. `guards` decides which calls a
+//! protection covers. The supervisor of each HSM passes it on to that HSM.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{ClusterProtectionRequest, ProtectionResponse};

@@ -376,14 +376,13 @@ impl Hsm {
 }
 
 /// Whether the policy demands zeroization, and the lock that `counted` set still stands. Any later
-/// successful login or new password replaces that record. Anyone can send wrong passwords, so they
-/// never destroy a key that has a quorum, even under a policy that is older than the key.
+/// successful login or new password replaces that record.
 fn must_zeroize(state: &ClusterState, counted: &Arc<User>) -> bool {
     let records = state.records();
     let current = records.user(counted.id);
     current.is_some_and(|current| Arc::ptr_eq(current, counted))
         && records.policies().zeroizes_for(counted.role)
-        && !records.has_quorum_key()
+        && !records.suspends_zeroize_policy()
 }
 
 fn audit_event(operation: &'static str, user: String, outcome: u16) -> AuditEvent {

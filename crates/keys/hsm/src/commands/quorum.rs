@@ -355,8 +355,7 @@ impl Hsm {
         require_admin(context)?;
         self.change_policies(context, pending, |records| {
             let changed = records.policies().with_lockout(command.policy);
-            // The policy has no effect while there is such a key.
-            match changed.zeroizes_for(Role::Admin) && records.has_quorum_key() {
+            match changed.zeroizes_for(Role::Admin) && records.suspends_zeroize_policy() {
                 true => Err(ErrorCode::ActionProhibited),
                 false => Ok(changed),
             }

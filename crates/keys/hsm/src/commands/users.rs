@@ -10,7 +10,7 @@ use strongroom_key_protocol::wire::List;
 
 use super::RequestContext;
 use super::login::{ZEROIZE, replace_password};
-use crate::attempts::{Attempt, AttemptPurpose, CHANGE_PASSWORD};
+use crate::attempts::{Attempt, AttemptPurpose, CHANGE_PASSWORD, UNLOCK_USER};
 use crate::authorization::Caller;
 use crate::changes::{AuditEvent, Edit};
 use crate::hsm::Hsm;
@@ -191,7 +191,7 @@ impl Hsm {
             .user_named(command.role, &name)
             .ok_or(ErrorCode::ArgumentsBad)?
             .with_attempts(0);
-        let event = user_event(context, "CN_UNLOCK_USER", &name);
+        let event = user_event(context, UNLOCK_USER, &name);
         let edits = vec![Edit::put(&records, Record::User(Arc::new(unlocked)))];
         drop(records);
         self.commit(context, pending, edits, event, ());
@@ -263,6 +263,10 @@ impl Hsm {
         pending: PendingReply,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
+        // Only the account's approvers can allow the destruction of a protected cluster.
+        if context.state.records().is_protected() {
+            return Err(ErrorCode::ActionProhibited);
+        }
         let needed = context.state.records().needed_for_zeroization();
         context.require_quorum(Service::Cluster, needed)?;
         let event = context.with_details(context.audit_event(ZEROIZE, 0), &[]);

@@ -23,6 +23,7 @@ mod dual_control;
 mod guards;
 mod histories;
 mod logins;
+mod protection;
 mod races;
 mod requests;
 mod uses;

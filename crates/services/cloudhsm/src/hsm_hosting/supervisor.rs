@@ -11,12 +11,13 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{Shutdown, shutdown};
 use strongroom_base::Secret;
 use strongroom_core::key_process::{Client, warn_without_secret_memory};
+use strongroom_core::protection::Protection;
 use strongroom_core::restriction::Restriction;
 use strongroom_core::runner::Backoff;
 use strongroom_core::unsealed::Core;
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::control::{
-    ClusterSeal, CreateInitialUsers, GetUsage, OpenCluster, TakeChanges, Usage,
+    ClusterSeal, CreateInitialUsers, GetUsage, OpenCluster, SetProtection, TakeChanges, Usage,
 };
 use strongroom_key_protocol::mode::Mode;
 use tokio::io::Interest;
@@ -47,6 +48,8 @@ const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const JOURNAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The interval between samples of an HSM's usage.
 const METRICS_INTERVAL: Duration = Duration::from_secs(60);
+/// How often an HSM is told whether its cluster is protected.
+const PROTECTION_INTERVAL: Duration = Duration::from_secs(1);
 /// How long an HSM that lacks a change may take to stop serving, before it is killed.
 const LAGGING_STOP_TIMEOUT: Duration = Duration::from_millis(100);
 const NO_WAIT: Timespec = Timespec {
@@ -214,6 +217,7 @@ impl Supervisor {
         backoff: &mut Backoff,
     ) -> Result<CommitOutcome, HsmError> {
         let evicted = Arc::new(Notify::new());
+        self.report_protection(&process.control).await?;
         let replica = self.join(process, &evicted).await?;
         if let Some(trust_anchor) = trust_anchor {
             let trust_anchor = certificates::certificate(&trust_anchor);
@@ -231,6 +235,7 @@ impl Supervisor {
         let result = tokio::select! {
             result = replicating => result,
             never = self.collect_metrics(&process.control) => match never {},
+            never = self.follow_protection(&process.control) => match never {},
             () = evicted.notified() => Err(HsmError::Lagging),
         };
         // The replica is still alive, so other nodes wait for this HSM until it has stopped.
@@ -408,6 +413,23 @@ impl Supervisor {
                 .await?;
             if outcome == CommitOutcome::Zeroized {
                 return Ok(outcome);
+            }
+        }
+    }
+
+    /// Tells the HSM whether its cluster is protected.
+    async fn report_protection(&self, control: &Client) -> Result<(), HsmError> {
+        let name = &self.replicator.name;
+        let is_protected = Protection::of(&self.core()?.records, name.account, &name.id)?.is_on();
+        Ok(control.call(&SetProtection { is_protected }).await?)
+    }
+
+    /// Repeats that report for as long as the HSM serves. After a failure, it keeps the last one.
+    async fn follow_protection(&self, control: &Client) -> Infallible {
+        loop {
+            tokio::time::sleep(PROTECTION_INTERVAL).await;
+            if let Err(error) = self.report_protection(control).await {
+                tracing::debug!(hsm = self.id, %error, "cannot report the cluster's protection");
             }
         }
     }

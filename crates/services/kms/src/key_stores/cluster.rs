@@ -13,7 +13,7 @@ use strongroom_core::storage::records::SecretText;
 use strongroom_core::storage::repository::KeyStoreName;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::Core;
-use strongroom_key_protocol::application::{self as api, Role};
+use strongroom_key_protocol::application::{self as api, KEY_STORE_USER, Role};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class, key_type};
 use strongroom_key_protocol::key::MaterialId;
 use strongroom_service_cloudhsm::crypto_user::{
@@ -26,8 +26,6 @@ use strongroom_service_cloudhsm::{self as cloudhsm, health};
 
 use crate::queries::{KeyStore, KeyStoreQueries};
 use crate::records::{ClusterSettings, ConnectionState, PasswordState};
-
-const USER: &str = "kmsuser";
 
 /// The HSM cluster of a store, with a login that is shared by all calls that use this version of
 /// the store's record.
@@ -70,7 +68,7 @@ impl<'c> Cluster<'c> {
 
     pub(super) async fn failed_logins(&self) -> Result<u8, UserError> {
         let query = api::GetTokenState {
-            user: USER.as_bytes(),
+            user: KEY_STORE_USER.as_bytes(),
             admin: &[],
         };
         Ok(self.user.call(self.core, &query).await?.user_attempts)
@@ -89,7 +87,7 @@ impl<'c> Cluster<'c> {
     ) -> Result<(), UserError> {
         let command = api::ChangePassword {
             role: Role::CryptoUser,
-            name: USER.as_bytes(),
+            name: KEY_STORE_USER.as_bytes(),
             current: current.expose().as_bytes(),
             password: next.expose().as_bytes(),
         };
@@ -185,7 +183,7 @@ fn shared_user(core: &Core, store: &KeyStore, settings: &ClusterSettings) -> Arc
 fn user(store: &KeyStore, settings: &ClusterSettings, password: &SecretText) -> CryptoUser {
     CryptoUser::with_credentials(Credentials {
         cluster: cluster_name(store, settings),
-        name: USER.to_owned(),
+        name: KEY_STORE_USER.to_owned(),
         password: password.clone(),
         attempts_max: match settings.password_state {
             // A rejected password can become valid only if an admin resets it, which also clears

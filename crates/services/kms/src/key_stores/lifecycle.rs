@@ -14,6 +14,7 @@ use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas;
+use strongroom_key_protocol::uses::KEY_STORE_PREFIX;
 use strongroom_store::Expect;
 
 use super::rules::{find, lock_stores, require_state};
@@ -70,7 +71,7 @@ async fn new_record(
     Ok(KeyStoreRecord {
         account: call.caller.account,
         region: call.region.clone(),
-        id: format!("cks-{digits}"),
+        id: format!("{KEY_STORE_PREFIX}{digits}"),
         name,
         created: core.env.clock.now().into(),
         state: Disconnected,
