@@ -70,6 +70,9 @@ pub static DEFINITION: Definition = Definition {
             Box::pin(used_keys::flush(core))
         })
         .even_on_hold(),
+        Job::new("ended approval requests", Schedule::Minute, |core| {
+            Box::pin(strongroom_core::protection::requests::delete_ended(core))
+        }),
         notifications::DELIVERY,
         notifications::FINAL_FLUSH,
     ],

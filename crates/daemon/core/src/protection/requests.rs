@@ -2,19 +2,21 @@
 //! call consumes it. Nothing here ever runs a call.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
+use strongroom_approval::LIFETIME;
 use strongroom_audit::{Record, Resource, Value};
 use strongroom_aws::error::KmsException;
 use strongroom_aws::text;
 use strongroom_aws::time::iso8601;
-use strongroom_base::hex;
 use strongroom_base::id::AccountId;
+use strongroom_base::{UnixMillis, hex};
 use strongroom_store::{Expect, Name, ServiceTable, Table};
 
 use super::proposal::Proposal;
 use super::{approvers, gate};
 use crate::audit::server_events;
-use crate::failure::{Failure, refuse_with};
+use crate::failure::{Failure, refuse_with, skip_damage};
 use crate::storage::records::{ApprovalRequestRecord, ApproversRecord, Stored};
 use crate::storage::repository::Changes;
 use crate::storage::scan;
@@ -39,6 +41,8 @@ pub const ID_MEMBER: &str = "approvalRequestId";
 const ID_BYTES: usize = 6;
 /// The most ended requests that one commit deletes, so that it fits a transaction of etcd.
 const DELETIONS_MAX: usize = 32;
+/// How far the domain time of one node can lag behind that of the node that has filed a request.
+const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
 /// Serializes the filing of an account's requests, so that their number stays within the limit.
 const FILING_LOCK: LockClass = LockClass("approval-requests");
 
@@ -123,13 +127,34 @@ pub async fn pending(core: &Core, account: AccountId) -> Result<Vec<Approval>, F
     let Some(approvers) = approvers::of(&core.records, account)? else {
         return Ok(Vec::new());
     };
-    let mut all = stored(core, account).await?;
+    let mut all = stored(core, &[account.as_str().as_bytes()]).await?;
     all.retain(|request| is_pending(core, &request.record, &approvers));
     let approval = |request| Approval {
         request,
         approvers: approvers.clone(),
     };
     Ok(all.into_iter().map(approval).collect())
+}
+
+/// Deletes the ended requests of all accounts, so that no later change of a clock revives one.
+pub async fn delete_ended(core: &Core) -> Result<(), Failure> {
+    let Some(_lead) = core.lead() else {
+        return Ok(());
+    };
+    for request in stored(core, &[]).await? {
+        let record = &request.record;
+        let approvers = skip_damage(approvers::of(&core.records, record.account))?.flatten();
+        if approvers.is_none_or(|approvers| is_pending(core, record, &approvers)) {
+            continue;
+        }
+        let changes = Changes::default().delete(row(record), request.version);
+        match core.records.commit(changes.using_reserve()).await {
+            // After a conflict, a call has already replaced or deleted the request.
+            Ok(()) | Err(Failure::Conflict) => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(())
 }
 
 /// Returns the pending request for `proposal`, after filing one if there is none.
@@ -146,7 +171,7 @@ pub(super) async fn find_or_file(core: &Core, proposal: &Proposal) -> Result<App
         return Ok(Approval { request, approvers });
     }
 
-    let mut others = stored(core, account).await?;
+    let mut others = stored(core, &[account.as_str().as_bytes()]).await?;
     others.retain(|other| other.record.binding != proposal.binding);
     let record = new_record(core, proposal, &approvers)?;
     let event = filed_event(core, proposal, &record);
@@ -185,6 +210,7 @@ fn new_record(
         expires: request.expires().into(),
         signers: Vec::new(),
         basis: proposal.basis.clone(),
+        created_in_domain: core.proven_time().into(),
     })
 }
 
@@ -246,25 +272,35 @@ fn filed_event(core: &Core, proposal: &Proposal, request: &ApprovalRequestRecord
 }
 
 /// Returns whether `request` has not expired, and neither the approvers nor its resources have
-/// changed. Setting the system clock back does not prolong a request.
+/// changed.
 fn is_pending(
     core: &Core,
     request: &ApprovalRequestRecord,
     approvers: &Stored<ApproversRecord>,
 ) -> bool {
     request.approvers_version == approvers.version
-        && core.access_time() < request.expires.into()
+        && is_within_its_day(core, request)
         && !request.basis.iter().any(|row| gate::has_changed(core, row))
 }
 
-/// Returns all readable requests of `account`, oldest first.
+/// The expiry in the text alone would prolong a request that was filed while the system clock was
+/// ahead. Proven time alone would prolong one across a stop of the server.
+fn is_within_its_day(core: &Core, request: &ApprovalRequestRecord) -> bool {
+    let filed = UnixMillis::from(request.created_in_domain);
+    let now = core.proven_time();
+    core.access_time() < request.expires.into()
+        && now.since(filed) < LIFETIME
+        // Otherwise an operator has set domain time back, and the request's age is unknown.
+        && filed.since(now) <= CLOCK_SKEW_MAX
+}
+
+/// Returns all readable requests whose row names begin with `leading`, oldest first.
 async fn stored(
     core: &Core,
-    account: AccountId,
+    leading: &[&[u8]],
 ) -> Result<Vec<Stored<ApprovalRequestRecord>>, Failure> {
-    let leading = [account.as_str().as_bytes()];
     let mut all: Vec<Stored<ApprovalRequestRecord>> = scan::all(|after, limit| {
-        let page = core.records.list_readable(REQUESTS, &leading, after, limit);
+        let page = core.records.list_readable(REQUESTS, leading, after, limit);
         Ok(page?.with_versions())
     })
     .await?;

@@ -64,15 +64,18 @@ impl State {
         }
     }
 
+    /// Returns domain time without its unproven part. Setting the system clock back does not move it.
+    pub(crate) fn proven_time(&self) -> UnixMillis {
+        let (mut domain, clock) = (self.domain_clock(), &self.env.clock);
+        let time = domain.advance(clock.now(), clock.monotonic());
+        minus(time, domain.deletion_delay())
+    }
+
     /// Returns the present time for deciding whether a deletion is due: domain time without its
     /// unproven part. If the system clock is far behind domain time, returns the earlier of the two
     /// values.
     pub fn deletion_time(&self) -> UnixMillis {
-        let proven = {
-            let (mut domain, clock) = (self.domain_clock(), &self.env.clock);
-            let time = domain.advance(clock.now(), clock.monotonic());
-            minus(time, domain.deletion_delay())
-        };
+        let proven = self.proven_time();
         self.differing_clocks()
             .map_or(proven, |clocks| proven.min(clocks.system))
     }

@@ -86,6 +86,9 @@ pub struct ApprovalRequestRecord {
     /// was filed. A change of one of them ends the request.
     #[n(12)]
     pub basis: Vec<RowStateRecord>,
+    /// The proven domain time at which it was filed. `created` may come from a clock that was ahead.
+    #[n(13)]
+    pub created_in_domain: Millis,
 }
 
 /// The state of a row when a request was filed.

@@ -5,11 +5,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strongroom_audit::Value as Recorded;
 use strongroom_core::identity::Caller;
-use strongroom_core::protection::requests::REQUESTS_MAX;
+use strongroom_core::protection::requests::{REQUESTS_MAX, delete_ended};
 use strongroom_core::storage::records::{
     ApprovalRequestRecord, ApproverRecord, ApproversRecord, Millis, ProtectionRecord, Record,
     RowStateRecord,
 };
+use strongroom_core::storage::repository::Changes;
 use strongroom_workbench::approvers::signature;
 use strongroom_workbench::{DAY, all_at_once};
 
@@ -21,6 +22,7 @@ use crate::workbench::Bench;
 
 const DELETE: &str = "kms:ScheduleKeyDeletion";
 const GRANT: &str = "kms:CreateGrant";
+const HOUR: Duration = Duration::from_hours(1);
 
 fn grant(key: &str, number: usize) -> Value {
     let constraints = json!({"EncryptionContextSubset": {"number": number.to_string()}});
@@ -115,6 +117,69 @@ async fn an_approval_ends_after_a_day_with_a_change_of_the_key_or_when_it_is_wit
                 .await
                 .is_err()
         );
+    }
+}
+
+/// Returns the ID of a new request that has enough signatures, and the input of its deletion.
+async fn approved_deletion(bench: &Bench) -> (String, Value) {
+    let input = json!({"KeyId": protected_key(bench).await});
+    let id = awaited(send(bench, DELETE, &input).await);
+    sign(bench, &id, &["alice", "bob"]).await;
+    (id, input)
+}
+
+#[tokio::test]
+async fn a_request_that_was_filed_while_the_clock_was_ahead_lasts_only_a_day() {
+    // After a restart, domain time follows a clock that is hours ahead.
+    for (lead, is_restarted) in [(DAY * 10, false), (HOUR, false), (HOUR, true)] {
+        let mut bench = with_approvers().await;
+        bench.clock.jump(lead);
+        if is_restarted {
+            bench.restart().await;
+            assert_eq!(bench.core.deletion_delay(), lead);
+        }
+        let (id, input) = approved_deletion(&bench).await;
+        bench.clock.run(HOUR * 2);
+        bench.clock.jump_back(lead);
+        assert_eq!(pending(&bench).await, [id.as_str()]);
+        bench.clock.run(HOUR * 22 - Duration::from_secs(1));
+        assert_eq!(pending(&bench).await, [id.as_str()]);
+        bench.clock.run(Duration::from_secs(1));
+        assert_ne!(awaited(send(&bench, DELETE, &input).await), id);
+    }
+}
+
+#[tokio::test]
+async fn setting_the_clock_back_revives_no_approval() {
+    let bench = with_approvers().await;
+    let (core, clock) = (&bench.core, &bench.clock);
+    let confirm_clock = async || core.adopt_system_clock(Changes::default()).await.unwrap();
+    for ending in ["day", "jump", "confirmed jump", "confirmed step back"] {
+        let (id, input) = approved_deletion(&bench).await;
+        delete_ended(core).await.unwrap();
+        assert!(pending(&bench).await.contains(&id), "{ending}");
+        match ending {
+            "day" => clock.run(DAY),
+            "confirmed step back" => clock.jump_back(DAY),
+            _ => clock.jump(DAY),
+        }
+        if ending.starts_with("confirmed") {
+            confirm_clock().await;
+        }
+        assert!(!pending(&bench).await.contains(&id), "{ending}");
+        if ending != "day" {
+            delete_ended(core).await.unwrap();
+        }
+        match ending {
+            "confirmed step back" => clock.run(DAY),
+            _ => clock.jump_back(DAY),
+        }
+        if ending == "confirmed jump" {
+            confirm_clock().await;
+        }
+        let next = awaited(send(&bench, DELETE, &input).await);
+        assert_ne!(next, id, "{ending}");
+        confirm_clock().await;
     }
 }
 
@@ -238,11 +303,12 @@ fn the_records_have_fixed_bytes() {
             components: vec![vec![4].into()],
             version: "v".into(),
         }],
+        created_in_domain: Millis(6),
     };
     let parts: [&[u8]; 3] = [
-        b"\x01\x8d\x61i\x6c111122223333\x58\x20",
+        b"\x01\x8e\x61i\x6c111122223333\x58\x20",
         &[5; 32],
-        b"\x01\x61k\x61o\x61r\x61s\x61t\x07\x08\x81\x61n\x81\x83\x03\x81\x41\x04\x61v",
+        b"\x01\x61k\x61o\x61r\x61s\x61t\x07\x08\x81\x61n\x81\x83\x03\x81\x41\x04\x61v\x06",
     ];
     assert_eq!(request.to_bytes(), parts.concat());
 }
