@@ -68,7 +68,7 @@ fn waiting_period(core: &Core, key: &KeyRecord) -> Option<String> {
 }
 
 /// Returns one sentence for each difference between `old` and `new` that needs approval, such as a
-/// scheduled deletion or the loss of key material.
+/// scheduled deletion or the loss or import of key material.
 fn harms(old: &KeyRecord, new: &KeyRecord) -> Vec<String> {
     let is_scheduled = CHANGEABLE.contains(&old.state) && !CHANGEABLE.contains(&new.state);
     let is_sooner = new.deletion.is_some() && old.deletion.is_none_or(|it| Some(it) > new.deletion);
@@ -102,6 +102,18 @@ fn harms(old: &KeyRecord, new: &KeyRecord) -> Vec<String> {
     let losses = present(old)
         .filter(|material| find(new, material).is_none())
         .map(|material| format!("Delete the key material {}.", hex::encode(&material.id)));
+    // Material that the key has never had, and that no rotation has generated, is the importer's
+    // choice. Like a grant, it gives access beside the policy, and nothing can revoke that.
+    let imports = present(new)
+        .filter(|material| material.rotated.is_none())
+        .filter(|material| old.materials.iter().all(|known| known.id != material.id))
+        .map(|material| {
+            format!(
+                "Import the new key material {}. Once the key uses it, whoever has a copy can \
+                 decrypt or sign without this server, whatever the key policy says.",
+                hex::encode(&material.id)
+            )
+        });
     // An expiry needs approval even on material that is not in use yet. Once that material is
     // rotated in, its expiry stops the whole key.
     let expiries = present(new).filter_map(|material| {
@@ -113,7 +125,11 @@ fn harms(old: &KeyRecord, new: &KeyRecord) -> Vec<String> {
         })
     });
     let sentences = broken.map(|(_, sentence)| sentence.to_owned());
-    sentences.chain(losses).chain(expiries).collect()
+    sentences
+        .chain(losses)
+        .chain(imports)
+        .chain(expiries)
+        .collect()
 }
 
 fn present(key: &KeyRecord) -> impl Iterator<Item = &MaterialRecord> {

@@ -4,6 +4,7 @@ mod approvers;
 mod catalog;
 mod key_stores;
 mod policies;
+mod ports;
 mod requests;
 
 use base64::Engine as _;
@@ -114,12 +115,16 @@ async fn send_approved(bench: &Bench, operation: &str, input: &Value) -> Value {
 
 /// Returns the input of ImportKeyMaterial for material that expires in `days`, or never.
 async fn import(bench: &Bench, key: &str, days: Option<u32>) -> Value {
+    import_of(bench, key, &[7; 32], days).await
+}
+
+async fn import_of(bench: &Bench, key: &str, material: &[u8], days: Option<u32>) -> Value {
     let input = json!({
         "KeyId": key, "WrappingAlgorithm": "RSAES_OAEP_SHA_256", "WrappingKeySpec": "RSA_2048"
     });
     let given = bench.call("GetParametersForImport", &input).await.unwrap();
     let public = STANDARD.decode(given["PublicKey"].as_str().unwrap());
-    let wrapped = oaep_encrypt(&public.unwrap(), OaepHash::Sha256, &[7; 32]);
+    let wrapped = oaep_encrypt(&public.unwrap(), OaepHash::Sha256, material);
     let mut input = json!({
         "KeyId": key,
         "ImportToken": given["ImportToken"],
@@ -192,6 +197,31 @@ async fn an_approved_expiry_can_be_postponed_but_not_advanced() {
         let result = send(&bench, operation, &import(&bench, &key, Some(days)).await).await;
         assert_eq!(result.is_ok(), is_allowed, "{days}");
     }
+}
+
+#[tokio::test]
+async fn only_material_that_is_new_to_the_key_needs_approval_to_be_imported() {
+    let bench = with_approvers().await;
+    let key = new_key(&bench, json!({"Origin": "EXTERNAL"})).await;
+    protect(&bench, &key).await.unwrap();
+    let (operation, named) = ("kms:ImportKeyMaterial", json!({"KeyId": key}));
+    send_approved(&bench, operation, &import(&bench, &key, None).await).await;
+    send_approved(&bench, "kms:DeleteImportedKeyMaterial", &named).await;
+    let known = import(&bench, &key, None).await;
+    send(&bench, operation, &known).await.unwrap();
+
+    let import_new = async |byte: u8| {
+        let mut input = import_of(&bench, &key, &[byte; 32], None).await;
+        input["ImportType"] = "NEW_KEY_MATERIAL".into();
+        send(&bench, operation, &input).await
+    };
+    let id = awaited(import_new(8).await);
+    sign(&bench, &id, &["alice", "bob"]).await;
+    assert_ne!(awaited(import_new(9).await), id);
+    let rotate = async || bench.call("RotateKeyOnDemand", &named).await;
+    assert_eq!(rotate().await, Err("KMSInvalidStateException"));
+    import_new(8).await.unwrap();
+    rotate().await.unwrap();
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 //! A protected key on the Vault port.
 
 use serde_json::{Value, json};
+use strongroom_aws::text::NEEDS_APPROVAL;
 
 use super::Program;
 
@@ -23,14 +24,34 @@ async fn a_protected_transit_key_is_deleted_only_with_approval() {
         .post(&format!("{path}/config"), config)
         .await
         .unwrap();
-    let trim = json!({"min_available_version": 2});
-    assert!(program.post(&format!("{path}/trim"), trim).await.is_err());
+    // Vault's other ways to destroy or replace a key, or to change a policy, are not served.
+    for (other, body) in [
+        (
+            "transit/keys/orders/trim",
+            json!({"min_available_version": 2}),
+        ),
+        (
+            "transit/keys/orders/import_version",
+            json!({"ciphertext": "YQ=="}),
+        ),
+        (
+            "transit/restore/orders",
+            json!({"backup": "YQ==", "force": true}),
+        ),
+        (
+            "sys/policies/acl/orders",
+            json!({"policy": "path \"*\" {}"}),
+        ),
+    ] {
+        assert!(program.post(other, body).await.is_err(), "{other}");
+    }
 
     let deletion = format!("DELETE {path}");
     let (status, body) = program.exchange(&deletion, Value::Null).await;
-    assert_eq!(status, 403);
+    let refusal = body["errors"][0].as_str().unwrap();
+    assert!(status == 403 && refusal.contains(NEEDS_APPROVAL), "{body}");
     program.get(path).await.unwrap();
-    bench.approve(body["errors"][0].as_str().unwrap()).await;
+    bench.approve(refusal).await;
     program.send(&deletion, Value::Null).await.unwrap();
     let key = bench.call("DescribeKey", &json!({"KeyId": id})).await;
     assert_eq!(key.unwrap()["KeyMetadata"]["KeyState"], "PendingDeletion");

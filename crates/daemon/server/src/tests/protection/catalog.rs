@@ -1,5 +1,6 @@
 //! Calls every changing operation of the catalog against a protected key. The Vault port, the KMIP
-//! gateway and the S3 gateway change nothing except through these operations.
+//! gateway and the S3 gateway change nothing except through these operations. `ports.rs` has valid
+//! calls of the gateways, and the tests of the Vault port have its own.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +25,7 @@ use crate::workbench::Bench;
 const UNRELATED: &str = include_str!("unrelated.txt");
 
 /// The operations that need approval. [`case`] has an input for each.
-const GUARDED: [&str; 10] = [
+pub(super) const GUARDED: [&str; 10] = [
     "acm-pca:CreateCertificateAuthority",
     "kms:CreateGrant",
     "kms:DeleteImportedKeyMaterial",
@@ -63,7 +64,7 @@ const IMMEDIATE: [&str; 20] = [
 
 /// The stored properties of a protected key that nobody may take away without approval.
 #[derive(Debug, PartialEq)]
-struct Substance {
+pub(super) struct Substance {
     first_material: Option<(Vec<u8>, bool)>,
     is_doomed: (bool, bool),
     authority: Option<String>,
@@ -74,7 +75,7 @@ struct Substance {
     is_protected: bool,
 }
 
-async fn substance(bench: &Bench, arn: &str) -> Substance {
+pub(super) async fn substance(bench: &Bench, arn: &str) -> Substance {
     let (records, name) = (&bench.core.records, key_name(bench, arn));
     let (id, record) = (
         name.id.as_str(),
@@ -116,7 +117,7 @@ async fn grant_count(bench: &Bench, key: &str) -> usize {
 }
 
 /// Returns a new protected key, and the most harmful valid input of `operation` for it.
-async fn case(bench: &Bench, operation: &str) -> (String, Value) {
+pub(super) async fn case(bench: &Bench, operation: &str) -> (String, Value) {
     let (_, name) = operation.split_once(':').unwrap();
     if name.ends_with("CustomKeyStore") {
         let state = match name {
@@ -170,7 +171,7 @@ async fn case(bench: &Bench, operation: &str) -> (String, Value) {
         }
         "DeleteImportedKeyMaterial" | "ImportKeyMaterial" => {
             let lasting = import(bench, &key, None).await;
-            bench.call("ImportKeyMaterial", &lasting).await.unwrap();
+            send_approved(bench, "kms:ImportKeyMaterial", &lasting).await;
             match name {
                 "ImportKeyMaterial" => import(bench, &key, Some(1)).await,
                 _ => named,
