@@ -5,6 +5,7 @@ from functools import partial
 from approvers import Approvers, awaited
 from journal_site import Site, destroy, journal, new_key, recovery, wait_for_copy
 from nodes import Node
+from recovering import lost, recover
 from second_site import error_of, serving
 from standbys import promote
 
@@ -48,3 +49,22 @@ def test_a_standby_changes_no_protected_key_and_continues_a_request_once_it_is_p
     assert request_deletion(standby, key) == request
     approvers.sign(standby.endpoint, request, "bob")
     assert delete()["KeyState"] == "PendingDeletion"
+
+
+def test_a_recovered_key_is_protected_again_unless_its_account_has_no_approvers(site: Site) -> None:
+    main = site.begin(site.single("a", journal="off"))
+    approvers = Approvers(site.folder, site.root)
+    run = partial(approvers.run, main.endpoint)
+    with lost(main):
+        approvers.enrol(main)
+        early, late, plain = (new_key(main) for _ in range(3))
+        for key in (early, late):
+            run("key", "protect", key)
+
+    assert "no longer protected" in recover(main, early)
+    approvers.enrol(main)
+    assert "protected again" in recover(main, late)
+    assert "protected" not in recover(main, plain)
+    for key, shown in ((early, "no"), (late, "yes"), (plain, "no")):
+        assert f"protected     {shown}\n" in run("key", "describe", key)
+    request_deletion(main, late)

@@ -59,6 +59,7 @@ def test_the_guide(tmp_path_factory: pytest.TempPathFactory) -> None:
         statement = {"Effect": "Allow", "Principal": {"AWS": principals}, "Action": "kms:*", "Resource": "*"}
         kms.put_key_policy(KeyId=key, Policy=json.dumps({"Version": "2012-10-17", "Statement": statement}))
         assert key in site.shell(block(GUIDE, "key protect payments"))
+        assert json.loads(site.shell("strongroom key describe payments --json"))["Protected"] is True
         iam.delete_user(UserName="leaver")
 
         site.shell(block(GUIDE, "--deny"))

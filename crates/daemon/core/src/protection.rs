@@ -99,15 +99,17 @@ impl Protection {
         let refuse = |text| refuse_with(KmsException::Validation, text);
         records.require_version(StoreVersion::V5, "Protecting a resource", refuse)?;
         approvers::require(records, self.account)?;
-        let record = ProtectionRecord {
-            arn,
-            since: now.into(),
-        };
-        Ok(Some(Changes::default().put(
+        Ok(Some(self.begun_by(Changes::default(), arn, now)))
+    }
+
+    /// Adds the protection of the resource `arn` to `changes`. The account must have approvers.
+    pub fn begun_by(&self, changes: Changes, arn: String, now: UnixMillis) -> Changes {
+        let since = now.into();
+        changes.put(
             self.row.clone(),
             self.expect,
-            &record,
-        )))
+            &ProtectionRecord { arn, since },
+        )
     }
 
     /// If the resource is protected, adds the deletion of its row to `changes`, which ends the

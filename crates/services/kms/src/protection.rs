@@ -89,7 +89,8 @@ fn targets(input: &KeyProtectionRequest) -> Vec<Target<'_>> {
     }]
 }
 
-fn protected_arn(key: &Key) -> String {
+/// Returns the ARN under which `key` is listed as protected, together with its related keys.
+pub fn protected_arn(key: &Key) -> String {
     match key.record.multi_region {
         Some(_) => (key.arn).replacen(&format!(":{}:", key.name.region), ":*:", 1),
         None => key.arn.clone(),

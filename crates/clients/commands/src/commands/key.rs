@@ -144,10 +144,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     match &arguments.action {
         Action::List(arguments) => list::run(arguments),
         Action::Create(arguments) => create::run(arguments),
-        Action::Describe(target) => Ok(print(
-            &describe(&mut target.open()?, &target.key)?,
-            target.json,
-        )?),
+        Action::Describe(target) => print_description(target),
         Action::Rotate(arguments) => changes::rotate(arguments),
         Action::Replace(arguments) => replace::run(arguments),
         Action::Enable(target) => changes::apply(target, "EnableKey", None, "is enabled"),
@@ -195,6 +192,16 @@ fn print_public_key(
     out.finish()
 }
 
+fn print_description(target: &Target) -> Result<(), BoxError> {
+    let mut api_client = target.open()?;
+    let mut key = describe(&mut api_client, &target.key)?;
+    let is_protected = protect::is_on(&mut api_client, &key);
+    if let Some((members, is_protected)) = key.as_object_mut().zip(is_protected) {
+        members.insert("Protected".to_owned(), is_protected.into());
+    }
+    Ok(print(&key, target.json)?)
+}
+
 fn describe(api_client: &mut ApiClient, key: &str) -> Result<Value, BoxError> {
     let key = api_client.describe_key(key)?;
     // Whoever may describe a key need not be allowed to list aliases.
@@ -230,7 +237,7 @@ fn with_names(mut key: Value, names: Vec<String>) -> Value {
 }
 
 /// What people are told of one key, in this order.
-const TOLD: [(&str, &str); 13] = [
+const TOLD: [(&str, &str); 14] = [
     ("key id", "KeyId"),
     ("ARN", "Arn"),
     ("aliases", "Aliases"),
@@ -241,6 +248,7 @@ const TOLD: [(&str, &str); 13] = [
     ("origin", "Origin"),
     ("manager", "KeyManager"),
     ("multi-Region", "MultiRegion"),
+    ("protected", "Protected"),
     ("created", "CreationDate"),
     ("deleted at", "DeletionDate"),
     ("expires at", "ValidTo"),

@@ -9,6 +9,7 @@ use strongroom_aws::time::iso8601;
 use strongroom_core::access::guardrails::Unchanged;
 use strongroom_core::failure::Failure;
 use strongroom_core::keys::multi_region::{related, replicate};
+use strongroom_core::protection::{Protection, approvers};
 use strongroom_core::storage::key::{Key, KeyName, wire_state};
 use strongroom_core::storage::records::key_stores::BackingKey;
 use strongroom_core::storage::records::{
@@ -21,6 +22,7 @@ use strongroom_core::threads::locks::LockClass;
 use strongroom_core::unsealed::Core;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
 use strongroom_service_certificates::acm_pca::authority_of_key;
+use strongroom_service_kms::protection::protected_arn;
 use strongroom_service_kms::queries::KeyStoreQueries;
 use strongroom_service_s3::dependents::remember_recovered_key;
 use strongroom_store::{Cursor, Expect, Table};
@@ -39,6 +41,8 @@ pub(super) struct SavedKey {
     policy: Option<PolicyRecord>,
     #[n(2)]
     aliases: Vec<String>,
+    #[n(3)]
+    is_protected: bool,
 }
 
 impl SavedKey {
@@ -53,6 +57,7 @@ impl SavedKey {
                 .into_iter()
                 .map(|alias| alias.name)
                 .collect(),
+            is_protected: Protection::of_key(backup, &name)?.is_on(),
         })
     }
 
@@ -105,6 +110,9 @@ impl SavedKey {
         notes.push(
             "The key is back with the backup's policy and tags, and without grants.".to_owned(),
         );
+        if self.is_protected {
+            changes = protect(core, changes, &record, notes)?;
+        }
         if record.multi_region.is_some() {
             notes.push(
                 "It is a primary key; ReplicateKey brings back its other Regions.".to_owned(),
@@ -263,6 +271,28 @@ impl SavedKey {
         }
         materials
     }
+}
+
+/// Adds the protection of a recovered key to `changes`. After a restore to an earlier time, its
+/// account may have no approvers, and nobody could then end the protection.
+fn protect(
+    core: &Core,
+    changes: Changes,
+    record: &KeyRecord,
+    notes: &mut Vec<String>,
+) -> Result<Changes, Failure> {
+    let key = Key::new(record.clone(), 0);
+    if approvers::of(&core.records, record.account)?.is_none() {
+        notes.push(format!(
+            "It is no longer protected, because its account has no approvers. Enrol them with \
+             `strongroom account set-approvers {}`, and run `strongroom key protect {}`.",
+            record.account, key.arn
+        ));
+        return Ok(changes);
+    }
+    notes.push("It is protected again, so a change of its policy needs approval.".to_owned());
+    let protection = Protection::of_key(&core.records, &key.name)?;
+    Ok(protection.begun_by(changes, protected_arn(&key), core.env.clock.now()))
 }
 
 /// INVARIANT: the current material stays current. Someone who has left may know the backup's.

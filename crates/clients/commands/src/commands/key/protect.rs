@@ -1,14 +1,17 @@
 //! `strongroom key protect`, `unprotect` and `list-protected`.
 
+use serde_json::Value;
 use strongroom_aws::strongroom::{
     ClusterProtectionRequest, KeyProtectionRequest, ListProtectedResourcesRequest,
     ListProtectedResourcesResponse, ProtectionResponse,
 };
 use strongroom_aws::time::iso8601;
+use strongroom_http_client::Service;
 
-use crate::api_client::Api;
+use crate::api_client::{Api, ApiClient, Asked, element};
 use crate::commands::access_control::call;
 use crate::commands::audit::source;
+use crate::json::text;
 use crate::table::{printable, table};
 use crate::{BoxError, input, output};
 
@@ -52,6 +55,22 @@ pub(super) fn list(api: &Api) -> Result<(), BoxError> {
     }
     rows.sort();
     Ok(output::print(&table(["ARN", "PROTECTED SINCE"], &rows))?)
+}
+
+/// Returns whether the key with this metadata is protected. Returns `None` if the server does not
+/// tell the caller: AWS has no such operation, and it needs a permission in the key's own account.
+pub(super) fn is_on(api_client: &mut ApiClient, key: &Value) -> Option<bool> {
+    api_client.switch_to(Service::STRONGROOM).ok()?;
+    let listed = api_client.list(&Asked::of("ListProtectedResources"), "Resources");
+    // The listed ARN of a multi-Region key names no Region.
+    let account = text(key, "AWSAccountId");
+    let ending = format!(":{account}:key/{}", text(key, "KeyId"));
+    let is_key = |resource: &Value| text(resource, "Arn").ends_with(&ending);
+    if listed.ok()?.iter().any(is_key) {
+        return Some(true);
+    }
+    let identity = api_client.caller_identity().ok()?;
+    (element(&identity, "Account").ok()? == account).then_some(false)
 }
 
 /// `outcome` follows the ARN in the report.
