@@ -1,60 +1,76 @@
-//! Lets one approver at a time add a signature to a file. The lock is a second file, because each
-//! signature replaces the first, which may also be on a network share.
+//! Lets one approver at a time add a signature to a file. The lock is on a second file, because each
+//! signature replaces the first. It ends with its process, so a killed command blocks nobody.
 
 use std::fs::{self, File};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::Duration;
 
 use strongroom_base::FileFault;
 
-use crate::{BoxError, files};
-
-const PAUSE: Duration = Duration::from_millis(50);
-/// Allows ten seconds. A lock is held for one signature, and never during a prompt.
-const ATTEMPTS_MAX: usize = 200;
+use crate::{BoxError, files, platform};
 
 /// Holds the lock until it is dropped.
-pub(super) struct Lock(PathBuf);
+pub(super) struct Lock {
+    path: PathBuf,
+    _file: File,
+}
 
 impl Lock {
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "no event reports the removal of a file on a network share"
-    )]
+    /// Waits for the lock. It is held for one signature, and never during a prompt.
     pub(super) fn acquire(path: &Path) -> Result<Self, BoxError> {
         let target = fs::canonicalize(path).map_err(|error| FileFault::unreadable(path, &error))?;
-        let lock = target.with_added_extension("lock");
-        for _ in 0..ATTEMPTS_MAX {
-            match File::create_new(&lock) {
-                Ok(_) => return Ok(Self(lock)),
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => thread::sleep(PAUSE),
-                Err(error) => return Err(files::not_created(&lock, &error).into()),
+        let path = target.with_added_extension("lock");
+        let fault = |error: io::Error| files::not_created(&path, &error);
+        loop {
+            if let Some(file) = open(&path, &target).map_err(fault)? {
+                file.lock().map_err(fault)?;
+                // Otherwise the previous holder has removed the file meanwhile.
+                if platform::is_same_file(&file, &path) {
+                    return Ok(Self { path, _file: file });
+                }
             }
         }
-        let reason =
-            "nothing was signed; unless somebody else is signing, delete this file and try again";
-        Err(FileFault::new(&lock, reason).into())
     }
 }
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // If the file remains, the next approver is told to delete it.
-        drop(fs::remove_file(&self.0));
+        // If the file remains, the next approver locks it.
+        drop(fs::remove_file(&self.path));
+    }
+}
+
+/// Opens the lock's file, or creates it for everybody who can open `target`. Returns `None` if its
+/// holder has just removed it.
+fn open(path: &Path, target: &Path) -> io::Result<Option<File>> {
+    match File::create_new(path) {
+        Ok(file) => {
+            file.set_permissions(fs::metadata(target)?.permissions())?;
+            return Ok(Some(file));
+        }
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+        Err(error) => return Err(error),
+    }
+    // NFS locks only a file that is open for writing, which another approver's may not allow.
+    let writable = File::options().write(true).open(path);
+    match writable.or_else(|_| File::open(path)) {
+        Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => Ok(None),
+        opened => opened.map(Some),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use super::*;
 
     #[test]
-    fn simultaneous_writers_lose_nothing() {
+    fn simultaneous_writers_lose_nothing_and_are_not_blocked_by_a_killed_one() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("change.request");
         fs::write(&path, "").unwrap();
+        fs::write(folder.path().join("change.request.lock"), "").unwrap();
         thread::scope(|scope| {
             for _ in 0..8 {
                 scope.spawn(|| {
