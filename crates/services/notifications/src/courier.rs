@@ -17,8 +17,7 @@ const FAILURES_REPORTED: u8 = 3;
 /// How long a failure is reported if no further attempt follows, and an abandoned message in any case.
 pub(crate) const REPORT_TIME_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-pub(crate) const REPAIR: &str =
-    "repair the webhook or its [[webhook]] table, and run `strongroom webhook test`";
+pub(crate) const REPAIR: &str = "find the receiver's reason in the server's log, repair the webhook or its [[webhook]] table, and run `strongroom webhook test`";
 
 #[derive(Default)]
 pub(crate) struct Courier {

@@ -6,6 +6,8 @@ mod url;
 use std::io;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use mail_send::mail_builder::MessageBuilder;
 use mail_send::mail_builder::headers::date::Date;
 use mail_send::mail_builder::headers::raw::Raw;
@@ -28,6 +30,9 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// The wait for the reply to QUIT, after the server has accepted the message.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 const SUBJECT_CHARS_MAX: usize = 200;
+/// A word of a reply is hidden if it shares this many characters with the encoded credentials.
+const ECHO_LENGTH_MIN: usize = 6;
+const HIDDEN: &str = "[hidden]";
 
 /// A mail server, with the sender and the recipient of one webhook.
 pub struct Relay {
@@ -96,10 +101,12 @@ impl Relay {
         if let (Some(user), Some(password)) = (&url.user, &self.password) {
             let credentials =
                 mail_send::Credentials::new(user.as_str(), password.expose().as_str());
-            client
-                .authenticate(&credentials, &offer)
-                .await
-                .map_err(refusal)?;
+            let login = client.authenticate(&credentials, &offer).await;
+            login.map_err(|error| {
+                let mut refusal = refusal(error);
+                refusal.cause = without_password(&refusal.cause, user, password.expose());
+                refusal
+            })?;
         }
         client.mail_from(&url.from, &none).await.map_err(refusal)?;
         client.rcpt_to(&url.to, &none).await.map_err(refusal)?;
@@ -158,13 +165,47 @@ impl Mailer for Relay {
     }
 }
 
+fn describe_reply(code: u16, status: [u8; 3], text: &str) -> String {
+    let status = match status {
+        [0, ..] => String::new(),
+        [class, subject, detail] => format!(" {class}.{subject}.{detail}"),
+    };
+    format!("the mail server answered {code}{status} {}", one_line(text))
+}
+
+/// A reply can repeat the client's command or a part of it, which has the password in base64.
+fn without_password(text: &str, user: &str, password: &str) -> String {
+    let plain = Secret::new(format!("\0{user}\0{password}"));
+    let sent =
+        [plain.expose().as_str(), password].map(|it| Secret::new(STANDARD_NO_PAD.encode(it)));
+    let is_echo = |word: &str| {
+        sent.iter().any(|sent| {
+            let sent = sent.expose();
+            let length = sent.len().min(ECHO_LENGTH_MIN);
+            let mut parts = (0..sent.len()).filter_map(|start| sent.get(start..start + length));
+            parts.any(|part| word.contains(part))
+        })
+    };
+    let text = text.replace(password, HIDDEN);
+    let words = text.split(' ');
+    Vec::from_iter(words.map(|word| if is_echo(word) { HIDDEN } else { word })).join(" ")
+}
+
 fn refusal(error: Error) -> Refusal {
     let (error, cause) = match error {
-        // The text of this reply can repeat the credentials.
-        Error::AuthenticationFailed(reply) => (
-            DeliveryError::MailRefused(reply.code()),
-            "the login failed; check `user` in the URL, and token_file".to_owned(),
-        ),
+        Error::AuthenticationFailed(reply) => {
+            let answer = describe_reply(reply.code(), reply.esc, &reply.message);
+            // RFC 4954 §6: only this code can mean wrong credentials, and servers also use it for
+            // a login that their settings forbid.
+            let advice = match reply.code() {
+                535 => "; if that names no other cause, check `user` in the URL, and token_file",
+                _ => "",
+            };
+            (
+                DeliveryError::MailRefused(reply.code()),
+                format!("the login failed: {answer}{advice}"),
+            )
+        }
         // RFC 4954 §4: the code of a server that is asked for a mechanism which it does not offer.
         Error::UnsupportedAuthMechanism => (
             DeliveryError::MailRefused(504),
@@ -173,7 +214,7 @@ fn refusal(error: Error) -> Refusal {
         ),
         Error::UnexpectedReply(reply) => (
             DeliveryError::MailRefused(reply.code()),
-            one_line(&reply.to_string()),
+            describe_reply(reply.code(), reply.esc, &reply.message),
         ),
         Error::MissingStartTls => (
             DeliveryError::MailInsecure,

@@ -12,6 +12,8 @@ use super::DeliveryError;
 /// failure.
 const REJECTION_MIN: Duration = Duration::from_secs(5);
 const REJECTION_MAX: Duration = Duration::from_secs(10 * 60);
+/// The same limit after a mail server has asked for a later attempt (RFC 5321 §4.2.1).
+const DEFERRAL_MAX: Duration = Duration::from_secs(45);
 /// Keeps a mistaken `Retry-After` from silencing a webhook for days.
 const REQUESTED_MAX: Duration = Duration::from_secs(60 * 60);
 /// For this long after a pause begins, `Webhooks::is_pausing` tells callers to skip their attempts,
@@ -79,7 +81,11 @@ impl Pause {
         };
         let mut length = requested.unwrap_or_default().min(REQUESTED_MAX);
         if !is_temporary {
-            self.backoff = (self.backoff * 2).clamp(REJECTION_MIN, REJECTION_MAX);
+            let limit = match error {
+                DeliveryError::MailRefused(..500) => DEFERRAL_MAX,
+                _ => REJECTION_MAX,
+            };
+            self.backoff = (self.backoff * 2).clamp(REJECTION_MIN, limit);
             length = length.max(self.backoff);
         }
         let end = Instant(now.0.saturating_add(length));
