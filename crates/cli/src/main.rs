@@ -33,7 +33,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use mimalloc::MiMalloc;
-use strongroom_cli_common::{BoxError, input, output};
+use strongroom_cli_common::{BoxError, advice, input, output};
 use strongroom_commands::commands::Command as ClientCommand;
 use strongroom_commands::{
     api_client, confirmation, envelope, files, help, json, name_lookups, package, progress,

@@ -12,6 +12,7 @@ use strongroom_admin::socket::reply::{Answer, Slots};
 use strongroom_admin::socket::request::{self, AdminRequest, Request};
 use strongroom_admin::socket::{Refusal, SOCKET_FILE, socket_path};
 use strongroom_base::access;
+use strongroom_base::command::{CONFIG, DATA as DATA_OPTION, Target};
 use strongroom_http_client::uncopied;
 use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::wire::List;
@@ -20,7 +21,7 @@ use strongroom_store::{Folder, FolderError, Kind};
 use crate::api_client::Selected;
 pub(crate) use crate::api_client::unexpected;
 use crate::config::secret_source::Sources;
-use crate::{BoxError, config, output, ownership, package};
+use crate::{BoxError, advice, config, output, ownership, package};
 use default::DEFAULT;
 
 /// How often, and how long each time, a server is waited for that is starting: ten seconds in all.
@@ -126,6 +127,14 @@ impl Server {
             Some(config) => format!("--config {}", quoted(config)),
             None => format!("--data {}", quoted(self.folder())),
         }
+    }
+
+    /// Returns it as the target of advised commands. The default server needs no options.
+    pub(crate) fn target(&self) -> Target {
+        let given = [(CONFIG, &self.config), (DATA_OPTION, &self.data)].into_iter();
+        let given =
+            given.filter_map(|(name, path)| Some((name, path.as_ref()?.display().to_string())));
+        advice::target(given.collect())
     }
 
     /// Asks the server. A refusal is an error.

@@ -55,6 +55,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         print(&status_lines::of_server(&status))?;
     }
     if !arguments.json {
+        direct_next_steps(&arguments.server, &mut status);
         conditions::show(&status.conditions)?;
     }
     match arguments.check {
@@ -67,6 +68,16 @@ impl Arguments {
     fn ask<R: Request>(&self, request: R) -> Result<R::Reply, BoxError> {
         let timeout = self.check.then_some(CHECK_TIMEOUT);
         self.server.ask_within(request, timeout)
+    }
+}
+
+/// Names `server` in the commands that are meant for it, and not for another node.
+fn direct_next_steps(server: &Server, status: &mut StatusAnswer) {
+    let (target, own) = (server.target(), status.node.as_ref().map(|node| &node.name));
+    for finding in &mut status.conditions {
+        if finding.node.as_ref().is_none_or(|node| Some(node) == own) {
+            finding.next_step = target.direct(&finding.next_step);
+        }
     }
 }
 

@@ -24,6 +24,7 @@ pub const SECRET_COMMANDS: [&str; 3] = ["init", "unseal", "encrypt-secret"];
 pub fn parse_arguments<P: Parser>(
     words: impl IntoIterator<Item = impl Into<OsString> + Clone>,
 ) -> Result<P, clap::Error> {
+    crate::advice::note_grammar(P::command);
     let mut words: Vec<OsString> = words.into_iter().map(Into::into).collect();
     grammar::move_profile_to_end(&mut words);
     let subcommand = words.get(1).cloned().unwrap_or_default();

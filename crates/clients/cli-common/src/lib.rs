@@ -2,6 +2,7 @@
 
 #![expect(missing_docs, reason = "public only to this workspace")]
 
+pub mod advice;
 pub mod documents;
 pub mod input;
 pub mod output;

@@ -9,6 +9,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::process::ExitCode;
 
+use crate::advice;
 #[cfg(unix)]
 pub use once::{is_discarded, show_once};
 
@@ -72,9 +73,10 @@ pub fn print(text: &str) -> io::Result<()> {
     Standard.flush()
 }
 
-/// Tells people something on standard error. That nobody can be told changes nothing.
+/// Tells people something on standard error. That nobody can be told changes nothing. The commands in it are directed to
+/// the selected server.
 pub fn note(text: &str) {
-    let _untold = writeln!(io::stderr(), "{text}");
+    let _untold = writeln!(io::stderr(), "{}", advice::directed(text));
 }
 
 /// Tells what a command failed with, and returns `usual`, its exit status. That the reader of its output has gone is told by a

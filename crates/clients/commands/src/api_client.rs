@@ -14,6 +14,7 @@ use bytes::Bytes;
 use http::Uri;
 use serde_json::{Value, json};
 use strongroom_aws::strongroom::ExplainOwnDenialRequest;
+use strongroom_base::command::{CA, ENDPOINT_URL, PROFILE, REGION};
 use strongroom_base::id::Region;
 use strongroom_base::{Env, Instant, percent};
 use strongroom_http_client::{
@@ -109,8 +110,7 @@ impl Api {
     /// As [`Api::open`], in the Region of `resource` if that is an ARN.
     pub fn open_for(&self, resource: &str) -> Result<ApiClient, BoxError> {
         let settings = Settings::find(&self.options, &PROCESS, region_of(resource))?;
-        self.require_chosen_server(&settings)?;
-        ApiClient::new(settings, resource)
+        self.client(settings, resource)
     }
 
     /// As [`Api::open_for`], for Secrets Manager.
@@ -149,9 +149,28 @@ impl Api {
             ..PROCESS
         };
         let mut settings = Settings::find(&self.options, &context, region_of(secret))?;
-        self.require_chosen_server(&settings)?;
         settings.service = service;
-        ApiClient::new(settings, secret)
+        self.client(settings, secret)
+    }
+
+    /// Opens a client, and makes all later advice select the same server and Region.
+    fn client(&self, settings: Settings, resource: &str) -> Result<ApiClient, BoxError> {
+        self.require_chosen_server(&settings)?;
+        let (options, api_client) = (&self.options, ApiClient::new(settings, resource)?);
+        let url = options.endpoint_url.as_deref();
+        let has_region = options.region.is_some() || region_of(resource).is_some();
+        let region = has_region.then(|| api_client.current_region().to_string());
+        let given = [
+            (PROFILE, options.profile.clone()),
+            (ENDPOINT_URL, url.map(without_login)),
+            (CA, options.ca.as_ref().map(|it| it.display().to_string())),
+            (REGION, region),
+        ];
+        let given = given
+            .into_iter()
+            .filter_map(|(name, value)| Some((name, value?)));
+        crate::advice::select(given.collect());
+        Ok(api_client)
     }
 
     /// A forgotten variable must not send secrets or plaintexts to AWS.

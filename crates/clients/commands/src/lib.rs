@@ -26,5 +26,5 @@ mod vault;
 
 pub use secrets::masks::Masking;
 use strongroom_cli_common::{BoxError, input, output, terminal};
-pub use strongroom_cli_common::{documents, shell, table};
+pub use strongroom_cli_common::{advice, documents, shell, table};
 pub use strongroom_credentials::apply_proxy_variables;

@@ -6,6 +6,7 @@ pub mod access;
 #[cfg(target_os = "linux")]
 pub mod affinity;
 mod calendar;
+pub mod command;
 pub mod csv;
 pub mod durable;
 pub mod env;

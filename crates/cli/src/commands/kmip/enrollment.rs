@@ -139,9 +139,9 @@ pub(super) fn renew(Client { name, files, api }: &Client) -> Result<(), BoxError
     upload(&mut api_client, name, &files)?;
     output::print(&files.keep())?;
     if !previous.is_empty() {
-        output::print(&format!(
+        output::print(&crate::advice::directed(&format!(
             "When the client uses the new certificate, delete the old one:{deletions}\n"
-        ))?;
+        )))?;
     }
     Ok(())
 }

@@ -71,7 +71,8 @@ pub(super) fn texts(list: &TextList) -> impl Iterator<Item = &str> + Clone {
 }
 
 fn say(line: &str) -> Result<(), BoxError> {
-    Ok(output::print(&(printable(line) + "\n"))?)
+    let line = printable(&crate::advice::directed(line));
+    Ok(output::print(&(line + "\n"))?)
 }
 
 fn note(line: &str) {

@@ -73,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         CONFIRMATION.require()?;
     }
     let outcome = pending.sign(&arguments.key.load()?)?;
-    Ok(output::print(&format!("{outcome}\n"))?)
+    Ok(output::print(&(crate::advice::directed(&outcome) + "\n"))?)
 }
 
 /// Finds the request that the arguments name.

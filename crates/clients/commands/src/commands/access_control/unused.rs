@@ -5,13 +5,14 @@ use strongroom_aws::strongroom::{
     EventTime, ListUnusedAccessRequest, ListUnusedAccessResponse, UnusedPermission,
 };
 use strongroom_aws::time::{iso8601, typed};
+use strongroom_base::command::ENDPOINT_URL;
 use strongroom_base::{Env, UnixMillis};
 
 use super::uses::seconds_ago;
 use super::{call, duration, say, texts, to_json};
-use crate::BoxError;
 use crate::api_client::ApiClient;
 use crate::progress::Meter;
+use crate::{BoxError, advice};
 
 pub(super) struct Review {
     region: String,
@@ -47,6 +48,7 @@ pub(super) fn review(
         meter.advance(count - shown);
         (shown, request.marker) = (count, result.next_marker.take());
         if request.marker.is_none() {
+            direct_commands(api_client, &mut result)?;
             return Ok(Review {
                 region: api_client.current_region().to_string(),
                 since: iso8601(start),
@@ -54,6 +56,23 @@ pub(super) fn review(
             });
         }
     }
+}
+
+/// Names the server in each command, because the script may run in a shell with other variables.
+fn direct_commands(
+    api_client: &ApiClient,
+    result: &mut ListUnusedAccessResponse,
+) -> Result<(), BoxError> {
+    let mut options = advice::selected();
+    options.retain(|(name, _)| *name != ENDPOINT_URL);
+    options.push((ENDPOINT_URL, api_client.url()?));
+    let target = advice::target(options);
+    for finding in &mut result.findings.0 {
+        for command in &mut finding.commands.0 {
+            *command = target.direct(command.as_str()).as_str().into();
+        }
+    }
+    Ok(())
 }
 
 impl Review {

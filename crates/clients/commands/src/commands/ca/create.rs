@@ -127,7 +127,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     ));
     if signing.is_shortened {
         output::note(&format!(
-            "  its parent allows less than {SUBORDINATE_DAYS} days; see strongroom ca list"
+            "  its parent allows less than {SUBORDINATE_DAYS} days; see `strongroom ca list`"
         ));
     }
     Ok(())

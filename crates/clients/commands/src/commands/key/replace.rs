@@ -18,7 +18,7 @@ use crate::confirmation::Confirmation;
 use crate::output::Standard;
 use crate::progress::Meter;
 use crate::table::printable;
-use crate::{BoxError, json, output};
+use crate::{BoxError, advice, json, output};
 
 /// A person must see all of the access and all callers, but not every failure of the same cause.
 const PROBLEMS_SHOWN_MAX: usize = 20;
@@ -103,7 +103,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     }
     match target.json {
         true => result.print_json()?,
-        false => writeln!(Standard, "{}", result.describe_result())?,
+        false => writeln!(Standard, "{}", advice::directed(&result.describe_result()))?,
     }
     match result.has(Type::Unmoved) {
         true => Err(format!("not everything has moved; {repetition}").into()),

@@ -19,6 +19,7 @@ use strongroom_aws::strongroom::{
     AccessNarrowing, AssetList, AssetReference, AssetType, HeldPermission, PermissionLevel, Switch,
     TextList, UnusedPermission, WrittenStatement, is_use, kind_and_name,
 };
+use strongroom_base::command::{Command, REGION};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_policy::{Case, ResourcePolicy, matches_pattern};
@@ -272,23 +273,21 @@ impl Entry {
             && let Some(needed) = self.replacement(call, right, held)?
         {
             is_narrowest = needed == [(*right, held.name.as_str())];
-            match self.command(call, (right, held), &needed) {
-                Some(line) if needed.is_empty() => {
-                    return Ok(Verdict::Unused(row("not used", vec![line])));
-                }
-                _ if is_narrowest => {}
-                Some(line) if held.shared_by.is_none() && self.lasts() => {
-                    return Ok(Verdict::Unused(UnusedPermission {
-                        narrowing: Some(narrowing(right, held, &needed)),
-                        ..row(&partly, vec![line])
-                    }));
-                }
+            let commands = vec![self.command(call, (right, held), &needed)];
+            if needed.is_empty() {
+                return Ok(Verdict::Unused(row("not used", commands)));
+            }
+            if !is_narrowest {
                 // An administrator's replacement would neither end nor leave with the owner.
-                _ => {
-                    return unused(&format!(
+                return match held.shared_by.is_none() && self.lasts() {
+                    true => Ok(Verdict::Unused(UnusedPermission {
+                        narrowing: Some(narrowing(right, held, &needed)),
+                        ..row(&partly, commands)
+                    })),
+                    false => unused(&format!(
                         "{partly}; let it end, or ask the owner or administrator who gave it for a narrower one"
-                    ));
-                }
+                    )),
+                };
             }
         }
         let actions = Vec::from_iter(self.actions.iter().map(String::as_str)).join(", ");
@@ -325,29 +324,27 @@ impl Entry {
         call: &Call<'_>,
         (right, held): (&Right, &HeldPermission),
         narrower: &[Replacement<'_>],
-    ) -> Option<String> {
+    ) -> String {
         // An alias can move before the command runs, which would then revoke another key.
         let key_id = held.pattern.as_str().rsplit('/').next();
         let key_id = key_id.filter(|_| right.kind == AssetType::Key);
-        let (holder, name) = (
-            shlex::try_quote(&self.holder).ok()?,
-            shlex::try_quote(key_id.unwrap_or(held.name.as_str())).ok()?,
-        );
-        let (kind, level) = (right.kind.as_str(), right.level.as_str());
-        let separator = if name.starts_with('-') { '=' } else { ' ' };
-        let mut words = vec![format!(
-            "strongroom revoke {holder} --{kind}{separator}{name} --{level}"
-        )];
+        let mut command = Command::strongroom("revoke")
+            .argument(&self.holder)
+            .option(right.kind.as_str(), key_id.unwrap_or(held.name.as_str()))
+            .flag(right.level.as_str());
         for (right, name) in narrower {
             let part = format!("{}:{}", right.level.as_str(), key_id.unwrap_or(name));
-            words.push(format!("--narrow-to {}", shlex::try_quote(&part).ok()?));
+            command = command.option("narrow-to", part);
         }
-        words.push(format!("--region {}", call.region));
+        command = command.option(REGION, &call.region);
         // An administrator's permission of the same name may have to stay.
-        let owner = held.shared_by.as_ref();
-        words.extend(owner.map(|id| format!("--shared-by {}", id.as_str())));
-        words.extend(narrower.is_empty().then(|| "--keep-others".to_owned()));
-        Some(words.join(" "))
+        if let Some(owner) = &held.shared_by {
+            command = command.option("shared-by", owner.as_str());
+        }
+        if narrower.is_empty() {
+            command = command.flag("keep-others");
+        }
+        command.to_string()
     }
 
     /// Returns the narrowest permissions that allow all its uses, if there are such.
