@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::Instant;
+use strongroom_base::command::Command;
 use strongroom_core::dependents::{self, Dependents};
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::restriction::Activity;
@@ -37,11 +38,6 @@ const DURATION_MAX: Duration = Duration::from_secs(10);
 const LOSS_NOTICE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The most keys of one search.
 const KEYS_AT_ONCE: usize = 10_000;
-const NEXT_STEP_IF_HELD: &str = "the key is kept past its deletion date while these need it; run \
-    `strongroom key cancel-deletion KEY` and `strongroom key enable KEY`; or delete the resources \
-    that `strongroom key dependents KEY` lists; or give a bucket, trail or client another key, \
-    re-encrypt or delete its data, and for a trail or client run `strongroom key dismiss KEY ARN`; \
-    or destroy the data with `strongroom key delete KEY --confirm-loss`";
 
 /// Maintains the condition `needed_key_pending_deletion`.
 #[derive(Default)]
@@ -286,44 +282,63 @@ fn undetermined(core: &Core, key: &KeyRecord, dependents: &Dependents) -> Option
         let arn = KeyName::of(key).arn();
         let cause =
             format!("{arn} is kept past its deletion date, because it may be needed: {gap}");
-        let next_step = "remove the cause; or delete the key anyway with `strongroom key delete \
-                         KEY --confirm-loss`";
+        let delete = key_command("delete", &arn).flag("confirm-loss");
+        let next_step = format!("remove the cause; or delete the key anyway with `{delete}`");
         Condition::NeededKeyPendingDeletion
             .found(cause, next_step)
             .in_account(key.account)
     })
 }
 
+fn key_command(action: &str, arn: &str) -> Command {
+    Command::strongroom(&format!("key {action}")).argument(arn)
+}
+
 /// Each account learns only the kinds of its own resources, and the owner that others need its key.
 fn describe(core: &Core, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -> Vec<Finding> {
     let arn = needed.key.arn();
+    let command = |action: &str| key_command(action, &arn);
+    let (enable, dismiss) = (command("enable"), command("dismiss"));
+    let keep = command("cancel-deletion").and_then(&enable);
+    let move_data = format!(
+        "give a bucket, trail or client another key, re-encrypt or delete its data, and for a trail \
+         or client run `{dismiss} ARN`"
+    );
     let (state, next_step) = match stored {
         Some(key) if is_pending(key) => (
             format!("will be deleted {}", deletion_time(key)),
-            "the key's owner must run `aws kms cancel-key-deletion` and `aws kms enable-key`; or \
-             delete these resources; or give a bucket, trail or client another key, re-encrypt or delete \
-             its data, and for a trail or client run `strongroom key dismiss KEY ARN`",
+            format!("the key's owner must run `{keep}`; or delete these resources; or {move_data}"),
         ),
         Some(_) => (
             "is still unusable after a cancelled deletion or a recovery".to_owned(),
-            "the key's owner must import any missing material and run `aws kms enable-key`; or \
-             delete these resources; or give a bucket, trail or client another key, re-encrypt or delete \
-             its data, and for a trail or client run `strongroom key dismiss KEY ARN`",
+            format!(
+                "the key's owner must import any missing material and run `{enable}`; or delete \
+                 these resources; or {move_data}"
+            ),
         ),
         None => (
             "was deleted".to_owned(),
-            "keep its clients running, and ask an operator for `strongroom backup recover`; \
-             or accept the loss with `strongroom key dismiss KEY`, or by waiting seven days",
+            format!(
+                "keep its clients running, and ask an operator for `strongroom backup recover \
+                 {arn} --from BACKUP --reason REASON`; or accept the loss with `{dismiss}`, or by \
+                 waiting seven days"
+            ),
         ),
     };
+    let if_held = format!(
+        "the key is kept past its deletion date while these need it; run `{keep}`; or delete the \
+         resources that `{}` lists; or {move_data}; or destroy the data with `{}`",
+        command("dependents"),
+        command("delete").flag("confirm-loss")
+    );
     let owner = needed.key.account;
     let is_held =
         stored.is_some_and(|key| is_pending(key) && dependents::can_postpone_deletion(core, key));
     let findings = needed.kinds.iter().map(|(account, kinds)| {
         let kinds = kinds.join(", ");
         let (state, next_step) = match is_held && account == owner.as_str() {
-            true => ("is pending deletion and unusable", NEXT_STEP_IF_HELD),
-            false => (state.as_str(), next_step),
+            true => ("is pending deletion and unusable", &if_held),
+            false => (state.as_str(), &next_step),
         };
         let cause = format!("{arn} {state}, but account {account} needs it: {kinds}");
         Condition::NeededKeyPendingDeletion
@@ -335,7 +350,7 @@ fn describe(core: &Core, stored: Option<&KeyRecord>, needed: &NeededKeyRecord) -
     let for_owner = (is_foreign && stored.is_some()).then(|| {
         let cause = format!("{arn} {state}, but another account needs it");
         Condition::NeededKeyPendingDeletion
-            .found(cause, next_step)
+            .found(cause, &next_step)
             .in_account(owner)
     });
     findings.chain(for_owner).collect()

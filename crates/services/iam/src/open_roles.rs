@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 
+use strongroom_base::command::quoted;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::storage::records::RoleRecord;
 use strongroom_core::storage::repository::views::{Changed, View};
@@ -80,9 +81,10 @@ fn finding(role: &RoleRecord) -> Option<Finding> {
             open.principal
         ),
         format!(
-            "name your organization in a condition on {} with `aws iam update-assume-role-policy`, \
-             or delete the role",
-            open.keys.join(" or ")
+            "name your organization in a condition on {} with `aws iam update-assume-role-policy \
+             --role-name {} --policy-document file://FILE`, or delete the role",
+            open.keys.join(" or "),
+            quoted(name)
         ),
     );
     Some(finding.in_account(account))

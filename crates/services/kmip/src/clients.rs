@@ -3,6 +3,7 @@
 use strongroom_aws::kmip::KmipException::{AuthenticationNotSuccessful, PermissionDenied};
 use strongroom_aws::kmip::{Client, SPACE_TAG};
 use strongroom_aws::time::iso8601;
+use strongroom_base::command::Command;
 use strongroom_base::id::AccountId;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_core::call::Call;
@@ -132,8 +133,10 @@ fn finding(
     let date = iso8601(expiry);
     let finding = condition.found(
         format!("a certificate of the KMIP client {name} in account {account} {verb} at {date}"),
-        "give the client a new one from `strongroom kmip renew`, then remove the old one with \
-         `aws iam delete-signing-certificate`",
+        format!(
+            "give the client a new one from `{}`, which also prints the command that removes the old one",
+            Command::strongroom("kmip renew").argument(name).option("output", "DIR").option("server-ca", "FILE")
+        ),
     );
     Ok(Some(finding.in_account(account)))
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use strongroom_base::command::{Command, REGION};
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::runner::{Next, Routine};
 use strongroom_core::storage::repository::Repository;
@@ -154,7 +155,11 @@ fn finding(
         "the KMIP space {name} of account {account} uses several KMS keys, so clients may be \
          unable to read some objects, and disabling one key does not stop all"
     );
-    let next_step = format!("run `strongroom kmip move {name} --region {region} --key KEY`");
+    let command = Command::strongroom("kmip move").argument(name);
+    let next_step = format!(
+        "run `{}`",
+        command.option(REGION, region).option("key", "KEY")
+    );
     Condition::KmipKeysMixed
         .found(cause, next_step)
         .in_account(account)

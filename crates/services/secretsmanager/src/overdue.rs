@@ -3,6 +3,7 @@
 
 use std::sync::Mutex;
 
+use strongroom_base::command::Command;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::records::MetricKind;
 use strongroom_core::storage::repository::Series;
@@ -73,10 +74,10 @@ fn finding(((account, region), name): (&Place, &String)) -> Finding {
 }
 
 fn replica_finding(((account, region), name): (&Place, &String)) -> Finding {
+    let describe = Command::aws("secretsmanager describe-secret", region).option("secret-id", name);
     let finding = Condition::SecretReplicaFailed.found(
         format!("a replica of the secret {name} of account {account} in {region} has failed"),
-        "fix the cause that `aws secretsmanager describe-secret` shows and add the replica again, \
-         or remove it",
+        format!("fix the cause that `{describe}` shows and add the replica again, or remove it"),
     );
     finding.in_account(account)
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_base::command::Command;
 use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::unsealed::Core;
 use strongroom_crypto::certificate::Certificate;
@@ -73,8 +74,12 @@ fn trust_anchors(
     };
     Some(condition.found(
         format!("a client CA of {} {verb} at {}", cluster.id, iso8601(end)),
-        "run `strongroom cloudhsm cluster mtls register-trust-anchor` with a renewed certificate, \
-         and deregister the old one",
+        format!(
+                "register a renewed certificate with `{}`, and deregister the old one",
+                Command::strongroom("cloudhsm cluster mtls register-trust-anchor")
+                    .option("cluster-id", &cluster.id)
+                    .option("path", "FILE")
+            ),
     ))
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use strongroom_aws::kms::ConnectionErrorCodeType as Code;
+use strongroom_base::command::Command;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::KeyStoreName;
@@ -94,7 +95,11 @@ fn inspect(core: &Core, record: &KeyStoreRecord) -> Result<Option<Finding>, Fail
         ConnectionState::Disconnected if core.records.key_store_has_keys(&name)? => {
             Some(Condition::KeyStoreDisconnected.found(
                 format!("{subject} is disconnected, so its keys are unusable"),
-                "run `aws kms connect-custom-key-store`",
+                format!(
+                    "run `{}`",
+                    Command::aws("kms connect-custom-key-store", &record.region)
+                        .option("custom-key-store-id", &record.id)
+                ),
             ))
         }
         // Only the leader checks HSM clusters. On any other node, the last check dates from when

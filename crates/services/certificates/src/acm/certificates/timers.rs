@@ -9,6 +9,7 @@ use strongroom_aws::acm::FailureReason;
 use strongroom_aws::error::CertificateException;
 use strongroom_aws::json::Json;
 use strongroom_aws::time::iso8601;
+use strongroom_base::command::Command;
 use strongroom_base::id::uuid;
 use strongroom_base::{Instant, UnixMillis};
 use strongroom_core::audit::server_events::encoded;
@@ -277,6 +278,9 @@ fn finding(core: &Core, record: &ManagedRecord) -> Result<Option<Finding>, Failu
         let verb = if end < now { "expired" } else { "expires" };
         format!("{} {verb} at {}", record.arn(), iso8601(end))
     };
+    let command = |words: &str| {
+        Command::aws(words, &record.name.region).option("certificate-arn", record.arn())
+    };
     let is_expiring = end <= now.plus(EXPIRY_NOTICE) && !record.is_obsolete(core);
     let finding = match record.renewal_failure() {
         Some((_, failure)) if record.ineligibility(core)?.is_none() => Condition::CertificateRenewalFailed.found(
@@ -285,16 +289,16 @@ fn finding(core: &Core, record: &ManagedRecord) -> Result<Option<Finding>, Failu
         ),
         None if is_expiring && record.requested.is_none() => Condition::ImportedCertificateExpiring.found(
             format!("the imported certificate {}", expiry()),
-            "import its successor with `aws acm import-certificate --certificate-arn`, or delete it",
+            format!("import its successor with `{} --certificate fileb://FILE --private-key fileb://KEY`, or delete it", command("acm import-certificate")),
         ),
         // A restore can forget the export of a certificate that a host serves.
         None if is_in_renewal_period(record, now) && record.awaits_export(core)? => Condition::CertificateRenewalFailed.found(
             format!("{} and is not renewed, because no export is recorded", expiry()),
-            "export it with `aws acm export-certificate` if a host uses it, or delete it",
+            format!("export it with `{} --passphrase fileb://FILE` if a host uses it, or delete it", command("acm export-certificate")),
         ),
         None if is_in_renewal_period(record, now) && !core.may(Activity::RunSchedules) && record.ineligibility(core)?.is_none() => Condition::CertificateRenewalFailed.found(
             format!("{} and is not renewed while the server is on hold", expiry()),
-            "renew it with `aws acm renew-certificate`, or have an operator resume the server",
+            format!("renew it with `{}`, or have an operator resume the server", command("acm renew-certificate")),
         ),
         Some(_) | None => return Ok(None),
     };
