@@ -34,3 +34,10 @@ pub(crate) fn endpoint(scheme: &str, address: SocketAddr) -> String {
 pub(crate) fn field<'de, D: Deserializer<'de>>(field: D) -> Result<String, D::Error> {
     parse(&String::deserialize(field)?).map_err(D::Error::custom)
 }
+
+/// As [`field`], for a setting that may be absent.
+pub(crate) fn optional_field<'de, D: Deserializer<'de>>(
+    value: D,
+) -> Result<Option<String>, D::Error> {
+    field(value).map(Some)
+}

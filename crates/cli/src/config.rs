@@ -57,6 +57,10 @@ pub(crate) struct Config {
     /// Where to listen.
     #[serde(default = "default_listen", deserialize_with = "fields::listen")]
     pub(crate) listen: SocketAddr,
+    /// The URL at which people reach the API, for the commands in notifications; derived from
+    /// `listen` and the certificate without it.
+    #[serde(default, deserialize_with = "crate::base_url::optional_field")]
+    pub(crate) url: Option<String>,
     /// TLS; plain HTTP without it.
     pub(crate) tls: Option<Tls>,
     /// Whether listeners without TLS may have addresses other than loopback, as behind a proxy.

@@ -115,6 +115,10 @@ async fn start(path: &Path, config: Config) -> Result<(), BoxError> {
         workers: threads.workers(),
         tamper,
     };
+    let endpoint = for_clients(config.listen, certificate.as_deref()).endpoint;
+    let endpoint = config.url.clone().unwrap_or(endpoint);
+    let sections = &options.settings.sections;
+    sections.get_or_insert_with(|| webhooks::target(endpoint, path));
     let machine = options.settings.machine.as_ref();
     let sender = webhooks::sender(&config.data, machine, options.node.as_ref())?;
     options.settings.webhooks.set_site(&sender.site);

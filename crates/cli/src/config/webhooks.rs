@@ -9,6 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use http::Uri;
 use http::uri::PathAndQuery;
 use serde::Deserialize;
+use strongroom_base::command::{CONFIG, ENDPOINT_URL, Target};
 use strongroom_base::{Env, Secret, hex};
 use strongroom_core::nodes::NodeOptions;
 use strongroom_core::unsealed::{
@@ -298,6 +299,17 @@ pub(crate) fn sender(
         node: node.map(|node| node.file.id),
         folder,
     })
+}
+
+/// Returns the server with this `endpoint` and `configuration` file, as the commands in its messages
+/// name it.
+pub(crate) fn target(endpoint: String, configuration: &Path) -> Target {
+    let mut options = vec![(ENDPOINT_URL, endpoint)];
+    // No other process can read a configuration that came through a pipe.
+    let file = std::path::absolute(configuration).ok();
+    let file = file.filter(|file| file.is_file());
+    options.extend(file.map(|file| (CONFIG, file.display().to_string())));
+    crate::advice::target(options)
 }
 
 /// Returns the name by which messages call this machine.

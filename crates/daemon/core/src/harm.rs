@@ -11,7 +11,7 @@ mod statements;
 mod subject;
 
 use crate::catalog::Task;
-pub use subject::{Description, NAMES_SHOWN_MAX, Subject, enumerate, inline_policy, quote};
+pub use subject::{Description, NAMES_SHOWN_MAX, Subject, enumerate, inline_policy};
 
 /// The [`Declaration::kind`] of the changes that only the daily summary lists.
 pub const ROUTINE: &str = "routine";

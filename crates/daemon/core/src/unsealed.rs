@@ -53,8 +53,8 @@ pub use hooks::{FaultSubject, Hooks, SeenAlias};
 pub use watcher::{AuditWatcher, Flush};
 pub use webhooks::DeliveryError;
 pub use webhooks::{
-    BodyTemplate, Heartbeat, Mailer, Notification, Receiver, Refusal, WebhookFormat,
-    WebhookOptions, Webhooks,
+    BodyTemplate, END_REPETITION_TIME, Heartbeat, Mailer, Notification, REPETITION_INTERVAL,
+    Receiver, Refusal, WebhookFormat, WebhookOptions, Webhooks,
 };
 
 /// The IDs that distinguish this machine from one with a copy of its files.

@@ -65,7 +65,7 @@ list!(ContextEntryList of ContextEntry, 0..=256);
 list!(ContextValueList of ContextValue, 1..=256);
 list!(HealthConditionList of HealthCondition);
 list!(IssuedCertificateList of IssuedCertificate);
-list!(OperationList of OperationName, 1..=20);
+list!(OperationList of OperationName, 1..=1000);
 list!(OtherPrincipalList of OtherPrincipal);
 list!(PolicyList of EvaluatedPolicy);
 list!(PrincipalAccessList of PrincipalAccess);

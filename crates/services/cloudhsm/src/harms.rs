@@ -2,9 +2,10 @@
 
 use strongroom_audit::Outcome;
 use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
+use strongroom_base::command::{Command, quoted};
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{
-    Declaration, Description, Events, ROUTINE_LOSS, ROUTINE_REACH, Subject, exposure, quote,
+    Declaration, Description, Events, ROUTINE_LOSS, ROUTINE_REACH, Subject, exposure,
 };
 use strongroom_policy::Grammar;
 
@@ -30,8 +31,11 @@ pub(crate) const HSM_DELETED: Declaration = Declaration::new(Unusable, |subject|
     Some(Description::advising(
         format!("An HSM of the cluster {id} was deleted. Without any, its keys cannot be used."),
         format!(
-            "run `aws cloudhsmv2 create-hsm --cluster-id={} --availability-zone ZONE`",
-            quote(id)
+            "run `{}`",
+            subject.aws(
+                "cloudhsmv2 create-hsm",
+                &[("cluster-id", id), ("availability-zone", "ZONE")]
+            )
         ),
     ))
 });
@@ -111,7 +115,10 @@ const USER_DELETED: Declaration =
 const USER_ADDED: Declaration = Declaration::new(Reachable, |subject| {
     let added = of_user(subject, "was added, possibly as an admin")?;
     Some(Description {
-        next_step: Some("check its role with `strongroom cloudhsm user list`".to_owned()),
+        next_step: Some(format!(
+            "check its role with `{}`",
+            in_cluster(subject, "user list")
+        )),
         ..added
     })
 });
@@ -181,7 +188,7 @@ fn object(subject: &Subject<'_>, reference: &str) -> String {
     match subject.detail("label") {
         Some(label) => format!(
             "{} ({reference}) of the HSM cluster {cluster}",
-            quote(label)
+            quoted(label)
         ),
         None => format!("{reference} of the HSM cluster {cluster}"),
     }
@@ -191,12 +198,12 @@ fn lockout(subject: &Subject<'_>) -> Option<Description> {
     // Only the failure that locks a user has a subject.
     let is_wrong = matches!(&subject.record.outcome, Outcome::Exception { code, .. } if code == "PinIncorrect");
     let user = subject.detail("subject").filter(|_| is_wrong)?;
+    let unlock = in_cluster(subject, "user unlock")
+        .option("username", user)
+        .option("role", "ROLE");
     let description = Description::advising(
         format!("Failed logins have locked the HSM user {user}."),
-        format!(
-            "as an admin of the HSM, run `strongroom cloudhsm user unlock --username={} --role ROLE`",
-            quote(user)
-        ),
+        format!("as an admin of the HSM, run `{unlock}`"),
     );
     Some(description.naming([user]))
 }
@@ -209,6 +216,11 @@ fn of_user(subject: &Subject<'_>, event: &str) -> Option<Description> {
         cluster(subject)
     );
     Some(Description::new(sentence, None).naming([user]))
+}
+
+/// Begins a command of `strongroom cloudhsm` for the event's cluster.
+fn in_cluster(subject: &Subject<'_>, words: &str) -> Command {
+    Command::strongroom(&format!("cloudhsm {words}")).option("cluster-id", cluster(subject))
 }
 
 fn cluster<'s>(subject: &'s Subject<'_>) -> &'s str {

@@ -11,3 +11,4 @@ mod formats;
 pub(super) mod history;
 mod journal;
 mod messages;
+mod repetition;

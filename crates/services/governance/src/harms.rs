@@ -2,8 +2,9 @@
 //! call IAM and other services, whose declarations judge whether a change is urgent.
 
 use strongroom_audit::Value;
+use strongroom_base::command::{Command, REGION};
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
-use strongroom_core::harm::{Declaration, Description, Events, Subject, quote};
+use strongroom_core::harm::{Declaration, Description, Events, Subject, enumerate};
 use strongroom_core::protection::requests::{FILED_EVENT, ID_MEMBER};
 
 pub(crate) const GIVEN: Declaration = Declaration::routine(Reachable, team_change);
@@ -54,8 +55,10 @@ const APPROVAL_REQUESTED: Declaration =
             subject.detail("requestedBy")?,
             subject.detail("summary")?
         );
-        let id = subject.detail(ID_MEMBER)?;
-        let next_step = format!("if you expect this change, run `strongroom approve {id}`");
+        let approve = Command::strongroom("approve")
+            .argument(subject.detail(ID_MEMBER)?)
+            .option(REGION, &subject.record.region);
+        let next_step = format!("if you expect this change, run `{approve}`");
         Some(Description::advising(sentence, next_step))
     });
 const RESTORED: Declaration = Declaration::without_harm("restored", restore);
@@ -106,20 +109,59 @@ fn team_change(subject: &Subject<'_>) -> Option<Description> {
     let resources = Subject::items(subject.value("resources")).iter();
     let resources = resources.chain(subject.value("narrowing").and_then(|it| it.get("from")));
     let names = principals.chain(resources.filter_map(|resource| resource.get("name")?.as_text()));
-    (subject.value("dryRun") != Some(&Value::Bool(true)))
-        .then(|| Description::of_call(subject).naming(names))
+    let description = match team_sentence(subject) {
+        Some(sentence) => Description::new(sentence, None),
+        None => Description::of_call(subject),
+    };
+    (subject.value("dryRun") != Some(&Value::Bool(true))).then(|| description.naming(names))
+}
+
+/// Says who got or lost what.
+fn team_sentence(subject: &Subject<'_>) -> Option<String> {
+    let given = |name: &str| subject.parameter(name);
+    let access = || {
+        let resources = Subject::items(subject.value("resources")).iter();
+        let narrowed = subject.value("narrowing").and_then(|it| it.get("from"));
+        let resources = resources.chain(narrowed).filter_map(|resource| {
+            let text = |name: &str| resource.get(name)?.as_text();
+            let level = text("level").map_or_else(String::new, |level| format!(" ({level})"));
+            Some(format!("{} {}{level}", text("type")?, text("name")?))
+        });
+        let is_own_key = subject.value("ownAccessKey") == Some(&Value::Bool(true));
+        enumerate(resources.chain(is_own_key.then(|| "its own access keys".to_owned())))
+    };
+    Some(match subject.operation() {
+        "AllowAccess" => format!("{} got access to {}.", given("principal")?, access()),
+        "RevokeAccess" if subject.value("narrowing").is_some() => {
+            format!("{} has less access to {}.", given("principal")?, access())
+        }
+        "RevokeAccess" => format!("{} lost access to {}.", given("principal")?, access()),
+        "AddGroupMember" => format!("{} joined the group {}.", given("user")?, given("group")?),
+        "RemoveGroupMember" => format!("{} left the group {}.", given("user")?, given("group")?),
+        "AddPrincipal" => {
+            let added = format!("The {} {} was added", given("type")?, given("name")?);
+            match Subject::texts(subject.value("groups")).as_slice() {
+                [] => format!("{added}."),
+                groups => format!("{added} to {}.", enumerate(groups)),
+            }
+        }
+        _ => return None,
+    })
 }
 
 fn ended_protection(subject: &Subject<'_>) -> Option<Description> {
     let arn = subject.arn();
+    let protect = Command::strongroom("key protect");
     let undo = match subject.parameter("clusterId") {
-        Some(id) => format!("--cluster {} --region {}", quote(id), subject.record.region),
-        None => quote(arn),
+        Some(id) => protect
+            .option("cluster", id)
+            .option(REGION, &subject.record.region),
+        None => protect.argument(arn),
     };
     subject.is_change().then(|| {
         Description::new(
             format!("{arn} is no longer protected. One person can now destroy it."),
-            format!("strongroom key protect {undo}"),
+            undo.to_string(),
         )
     })
 }
@@ -135,15 +177,17 @@ fn changed_slot(subject: &Subject<'_>) -> Option<Description> {
     let slot = subject.detail("slot").unwrap_or_default();
     let authority = subject.detail("authorizedBy").unwrap_or_default();
     let (change, undo) = match subject.operation() {
-        "AddSlot" => ("added", format!("strongroom slot remove {}", quote(slot))),
+        "AddSlot" => ("added", Command::strongroom("slot remove").argument(slot)),
         _ => (
             "removed",
-            format!("strongroom slot add {} --passphrase", quote(slot)),
+            Command::strongroom("slot add")
+                .argument(slot)
+                .flag("passphrase"),
         ),
     };
     let sentence =
         format!("The unseal slot {slot} was {change}, with the secret of slot {authority}.");
-    Some(Description::new(sentence, undo))
+    Some(Description::new(sentence, undo.to_string()))
 }
 
 fn restore(subject: &Subject<'_>) -> Option<Description> {

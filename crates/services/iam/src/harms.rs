@@ -8,7 +8,7 @@ mod undo;
 use strongroom_core::catalog::Task;
 use strongroom_core::harm::Harm::{Reachable, Unusable};
 use strongroom_core::harm::reach::{Account, Unchecked};
-use strongroom_core::harm::{Declaration, Description, Subject, exposure, quote};
+use strongroom_core::harm::{Declaration, Description, Subject, exposure};
 use strongroom_core::storage::records::EntityKind;
 use strongroom_core::storage::repository::EntityName;
 
@@ -200,8 +200,6 @@ fn provider<'s>(subject: &'s Subject<'_>) -> Option<(&'s str, &'s str)> {
 fn with_client_id(subject: &Subject<'_>, words: &str, arn: &str, id: &str) -> Option<String> {
     let is_plain = |byte: u8| byte.is_ascii_graphic() && !b"\"\\<`".contains(&byte);
     let input = format!(r#"{{"ClientID":"{id}"}}"#);
-    // The CLI waives the required options only if this one is a word of its own.
-    let command = subject.aws(words, &[(PROVIDER_OPTION, arn)]);
-    let command = format!("{command} --cli-input-json {}", quote(&input));
+    let command = subject.aws(words, &[(PROVIDER_OPTION, arn), ("cli-input-json", &input)]);
     id.bytes().all(is_plain).then_some(command)
 }

@@ -4,9 +4,10 @@
 use strongroom_audit::Value;
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_base::command::{Command, REGION};
 use strongroom_core::call::Call;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
-use strongroom_core::harm::{Declaration, Description, Subject, quote};
+use strongroom_core::harm::{Declaration, Description, Subject};
 
 use crate::protection::locks;
 use crate::records::{ObjectRecord, State};
@@ -73,35 +74,34 @@ fn shown(seconds: i64) -> String {
 
 fn destruction(subject: &Subject<'_>) -> Option<Description> {
     let event = "was destroyed. It can be restored for 30 days";
-    describe(subject, event, Some(("restore", String::new())))
+    describe(subject, event, command(subject, "restore"))
 }
 
 fn revocation(subject: &Subject<'_>) -> Option<Description> {
     subject.noted(DEACTIVATED)?;
-    let undo = ("restore", " --activate".to_owned());
+    let undo = command(subject, "restore")?.flag("activate");
     describe(subject, "was revoked, and no longer encrypts", Some(undo))
 }
 
 fn new_locks(subject: &Subject<'_>) -> Option<Description> {
     let names = Subject::texts(Some(subject.noted(NEW_LOCKS)?));
-    let options = names
-        .iter()
-        .map(|name| format!(" --unlock={}", quote(name)));
+    let unlock = |undo: Command, name: &&str| undo.option("unlock", name);
+    let undo = names.iter().fold(command(subject, "restore")?, unlock);
     let event = format!("is now locked by {}", names.join(", "));
-    describe(subject, &event, Some(("restore", options.collect())))
+    describe(subject, &event, Some(undo))
 }
 
 fn earlier_end(subject: &Subject<'_>) -> Option<Description> {
     let end = subject.noted(EARLIER_END)?;
     let text = |member: &str| end.get(member)?.as_text();
     let (attribute, date) = (text("name")?, text("date")?);
-    let mut options = format!(" --unlock={}", quote(attribute));
+    let mut undo = command(subject, "restore")?.option("unlock", attribute);
     // Once the date has passed, its removal alone would leave the object Deactivated.
     if attribute == name::DEACTIVATION_DATE && text("state")? == State::Active.as_str() {
-        options += " --activate";
+        undo = undo.flag("activate");
     }
     let event = format!("will stop encrypting on {date}, its new {attribute}");
-    let description = describe(subject, &event, Some(("restore", options)))?;
+    let description = describe(subject, &event, Some(undo))?;
     let Some(former) = text("formerDate") else {
         return Some(description);
     };
@@ -122,7 +122,7 @@ fn lost_names(subject: &Subject<'_>) -> Option<Description> {
     let all = Subject::items(subject.noted("objectNames")).len();
     let undo = match names.as_slice() {
         [name] if all == 1 + usize::from(is_renamed) => {
-            Some(("rename", format!(" -- {}", quote(name))))
+            Some(command(subject, "rename")?.flag("").argument(name))
         }
         _ => None,
     };
@@ -140,21 +140,23 @@ fn removed_locks(subject: &Subject<'_>) -> Option<Description> {
     describe(subject, &event, None)
 }
 
-/// `undo` has a command of `strongroom kmip`, and the arguments that follow the object.
-fn describe(
-    subject: &Subject<'_>,
-    event: &str,
-    undo: Option<(&str, String)>,
-) -> Option<Description> {
-    let (space, id) = subject.arn().split_once(":object/")?.1.split_once('/')?;
+/// Returns the space and the ID of the call's object.
+fn object<'s>(subject: &'s Subject<'_>) -> Option<(&'s str, &'s str)> {
+    subject.arn().split_once(":object/")?.1.split_once('/')
+}
+
+/// Begins a command of `strongroom kmip` for the call's object.
+fn command(subject: &Subject<'_>, action: &str) -> Option<Command> {
+    let (space, id) = object(subject)?;
+    let command = Command::strongroom(&format!("kmip {action}"));
+    let command = command.argument(space).argument(id);
+    Some(command.option(REGION, &subject.record.region))
+}
+
+fn describe(subject: &Subject<'_>, event: &str, undo: Option<Command>) -> Option<Description> {
+    let (space, id) = object(subject)?;
     let names = Subject::texts(subject.noted("objectNames"));
-    let region = subject.record.region.as_str();
-    let undo = undo.map(|(command, rest)| {
-        format!(
-            "strongroom kmip {command} {} {id} --region={region}{rest}",
-            quote(space)
-        )
-    });
+    let undo = undo.map(|undo| undo.to_string());
     let name = names.first().copied().unwrap_or(id);
     let sentence = format!("The KMIP object {name} in the space {space} {event}.");
     Some(Description::new(sentence, undo).naming(names))

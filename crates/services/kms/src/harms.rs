@@ -4,10 +4,11 @@
 
 use strongroom_audit::Value;
 use strongroom_aws::transit::MIN_DECRYPTION_VERSION_TAG;
+use strongroom_base::command::{Command, quoted};
 use strongroom_core::access::authorize::documents::key_policy_document;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{
-    Declaration, Description, Events, Subject, exposure, inline_policy, lockout, quote, reach,
+    Declaration, Description, Events, Subject, exposure, inline_policy, lockout, reach,
 };
 use strongroom_core::storage::records::KeyState;
 use strongroom_core::storage::repository::AliasName;
@@ -38,6 +39,15 @@ pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reac
 pub(crate) const CREATED_OPEN: Declaration =
     Declaration::named(exposure::OPENED, Reachable, open_new_key);
 pub(crate) const GRANTED: Declaration = Declaration::named(exposure::OPENED, Reachable, open_grant);
+pub(crate) const GRANTED_WITHIN: Declaration = Declaration::routine(Reachable, |subject| {
+    let grantee = subject.parameter("granteePrincipal");
+    let grantee = grantee.or_else(|| subject.parameter("granteeServicePrincipal"))?;
+    let operations = Subject::texts(subject.value("operations")).join(", ");
+    let sentence = format!("{grantee} got a grant for {operations}.");
+    subject
+        .is_change()
+        .then(|| Description::new(sentence, None))
+});
 pub(crate) const ROTATION_DISABLED: Declaration =
     Declaration::without_harm("key_rotation_disabled", disabled_rotation);
 
@@ -82,7 +92,7 @@ fn disabled_key(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn deleted_material(subject: &Subject<'_>) -> Option<Description> {
-    let (key, arn) = (key_name(subject), quote(subject.arn()));
+    let (key, arn) = (key_name(subject), quoted(subject.arn()));
     Some(match subject.operation() {
         "DeleteKey" => Description::advising(
             format!("The key {key} was deleted."),
@@ -260,7 +270,8 @@ fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
         Some(region) => {
             let response = subject.record.response.as_ref();
             let arn = response.and_then(|all| all.get("replicaKeyMetadata")?.get("arn")?.as_text());
-            arn.map(|arn| format!("aws kms disable-key --key-id={arn} --region={region}"))
+            let disable = Command::aws("kms disable-key", region);
+            arn.map(|arn| disable.option("key-id", arn).to_string())
         }
     };
     Some(Description::new(sentence, undo))

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use strongroom_base::command::Target;
 use strongroom_base::{Env, Instant};
 use strongroom_core::nodes::Nodes;
 use strongroom_core::unsealed::{DeliveryError, Webhooks};
@@ -18,6 +19,7 @@ use strongroom_health::Finding;
 use strongroom_store::{read_file, replace_file};
 
 use crate::courier::{Courier, REPAIR, REPORT_TIME_MAX, failing};
+use crate::message::target_for;
 use crate::subscription::{Scope, Subscription};
 use claims::{Claims, Occurrence, Role};
 pub use origin::Sender;
@@ -45,6 +47,7 @@ pub struct Reporter {
     webhooks: Arc<Webhooks>,
     folder: PathBuf,
     sender: Sender,
+    target: Arc<Target>,
     lanes: Vec<Lane>,
     claims: Claims,
     /// Since when the same checks have been running.
@@ -80,6 +83,7 @@ impl Reporter {
         subscriptions: &[Subscription],
         folder: PathBuf,
         sender: Sender,
+        target: Arc<Target>,
     ) -> Option<Self> {
         let mut subscriptions = subscriptions
             .iter()
@@ -103,6 +107,7 @@ impl Reporter {
             lanes: lanes.collect(),
             folder,
             sender,
+            target,
             claims: Claims::default(),
             complete_since: None,
             was_leading: false,
@@ -155,6 +160,9 @@ impl Reporter {
             };
             lane.tracker
                 .update(&self.env, &view, lane.courier.in_flight());
+            if self.webhooks.repeating(&lane.topic).is_some() {
+                lane.tracker.repeat(&self.env, now, &view);
+            }
         }
     }
 
@@ -168,8 +176,9 @@ impl Reporter {
             }
             if let Some(change) = lane.tracker.next().filter(|_| lane.courier.is_ready(now)) {
                 let server = (lane.scope == Scope::Server).then_some(self.sender.name.as_str());
-                lane.courier
-                    .send(&self.webhooks, change.notification(&lane.topic, server));
+                let target = target_for(&self.target, server);
+                let notification = change.notification(&lane.topic, server, &target);
+                lane.courier.send(&self.webhooks, notification);
             }
         }
         self.save().await;

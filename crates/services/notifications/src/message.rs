@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 use strongroom_audit::cloudtrail::without_controls;
 use strongroom_aws::time::iso8601;
+use strongroom_base::command::{CONFIG, Target};
 use strongroom_base::id::uuid;
 use strongroom_base::{Env, UnixMillis};
 use strongroom_core::unsealed::Notification;
@@ -85,6 +86,15 @@ pub fn test_notification(env: &Env, topic: &str, server: &str) -> Notification {
     )
     .field("Server", "Server", Some(server))
     .finish(&uuid(&*env.random), topic)
+}
+
+/// Returns `target` as the commands of a message name it. A message without the `server` is for an
+/// account, which learns no file of the server either.
+pub(crate) fn target_for(target: &Target, server: Option<&str>) -> Target {
+    match server {
+        Some(_) => target.clone(),
+        None => target.without(CONFIG),
+    }
 }
 
 /// Keeps a name from forging a further line, or reversing the text after it.

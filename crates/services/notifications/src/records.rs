@@ -17,8 +17,10 @@ pub const EVENTS: Table = Table::Service(&ServiceTable {
 
 /// The most people, and the most resources, that one record names.
 pub(crate) const NAMES_MAX: usize = 10;
-/// The most operations, and the most aliases and other short names, in a summary.
+/// The most aliases and other short names, changes and Regions in a summary.
 pub(crate) const SHORT_NAMES_MAX: usize = 50;
+/// The most characters that describe one change in a summary.
+const CHANGE_CHARS_MAX: usize = 400;
 
 /// One event for one webhook, or a summary of several of the same [`Group`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -74,6 +76,12 @@ pub(crate) struct EventRecord {
     /// the last error. Earlier releases send that record as an event.
     #[n(18)]
     pub(crate) rejection: Option<String>,
+    /// The Regions of its audit records.
+    #[n(19)]
+    pub(crate) regions: Option<Vec<String>>,
+    /// Present in a summary of routine changes: what each did, and who made it.
+    #[n(20)]
+    pub(crate) changes: Option<Vec<String>>,
 }
 
 records!(EventRecord);
@@ -116,34 +124,71 @@ impl EventRecord {
         self.count > 1
     }
 
+    /// Returns a line for each different change of a routine event or summary.
+    pub(crate) fn changes(&self) -> Vec<String> {
+        if let Some(changes) = &self.changes {
+            return changes.clone();
+        }
+        let sentence = self.description.trim_end_matches('.');
+        let names = self.names.iter().flatten();
+        let names = names.map(|name| key_id(name).unwrap_or(name));
+        // A sentence may call `user/dave` by its last part.
+        let is_new = |name: &&str| {
+            let mut words = sentence.split([' ', ',']);
+            !words.any(|word| word == *name || name.split_once('/').is_some_and(|it| it.1 == word))
+        };
+        let mut change = match Vec::from_iter(names.filter(is_new)).join(", ").as_str() {
+            "" => sentence.to_owned(),
+            names => format!("{sentence} ({names})"),
+        };
+        change = change.chars().take(CHANGE_CHARS_MAX).collect();
+        vec![format!("{change}, by {}", self.people.join(", "))]
+    }
+
     /// Makes it a summary that includes `other`.
     pub(crate) fn absorb(&mut self, other: &Self) {
+        if self.is_routine() {
+            let mut changes = self.changes();
+            add_new(&mut changes, &other.changes(), usize::MAX);
+            // A line that only names an operation says the least, so those are dropped first.
+            changes.sort_by_key(|change| change.contains(" was called"));
+            changes.truncate(SHORT_NAMES_MAX);
+            self.changes = Some(changes);
+        }
         self.count = self.count.saturating_add(other.count);
         self.time = self.time.min(other.time);
         self.last_time = self.last_time.max(other.last_time);
         if self.account != other.account {
             self.account = None;
         }
-        for (known, names, limit) in [
-            (&mut self.operations, &other.operations, SHORT_NAMES_MAX),
-            (&mut self.people, &other.people, NAMES_MAX),
-            (&mut self.resources, &other.resources, NAMES_MAX),
-        ] {
-            for name in names {
-                if known.len() < limit && !known.contains(name) {
-                    known.push(name.clone());
-                }
-            }
-        }
+        // The catalog limits the operations, and the search of a summary needs them all.
+        add_new(&mut self.operations, &other.operations, usize::MAX);
+        add_new(&mut self.people, &other.people, NAMES_MAX);
+        add_new(&mut self.resources, &other.resources, NAMES_MAX);
+        let regions = other.regions.as_deref().unwrap_or_default();
+        add_new(
+            self.regions.get_or_insert_default(),
+            regions,
+            SHORT_NAMES_MAX,
+        );
         let known = self.names.get_or_insert_default();
-        for name in other.names.iter().flatten() {
-            if !known.contains(name) {
-                known.push(name.clone());
-            }
-        }
+        add_new(
+            known,
+            other.names.as_deref().unwrap_or_default(),
+            usize::MAX,
+        );
         // An alias says more than an ID, so IDs are dropped first.
         known.sort_by_key(|name| key_id(name).is_some());
         known.truncate(SHORT_NAMES_MAX);
+    }
+}
+
+/// Adds those of `names` that `known` lacks, until it has `limit`.
+fn add_new(known: &mut Vec<String>, names: &[String], limit: usize) {
+    for name in names {
+        if known.len() < limit && !known.contains(name) {
+            known.push(name.clone());
+        }
     }
 }
 

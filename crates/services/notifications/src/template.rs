@@ -14,9 +14,10 @@ use strongroom_core::unsealed::{BodyTemplate, Notification};
 pub use ready::{ready_for, ready_names};
 
 const TOKEN: &str = "token";
+const EXPIRY: &str = "expiry";
 const PLACEHOLDERS: [&str; 13] = [
     "subject", "text", "id", "time", "name", "server", "site", "node", "severity", "key", "action",
-    "expiry", TOKEN,
+    EXPIRY, TOKEN,
 ];
 /// How long the alert of an event stays open. No message ends it.
 const EVENT_LIFETIME: Duration = Duration::from_secs(60 * 60);
@@ -28,6 +29,7 @@ const ELLIPSIS: &str = "...";
 pub struct Template {
     body: Body,
     token: Option<Secret<String>>,
+    has_expiry: bool,
 }
 
 enum Body {
@@ -77,10 +79,11 @@ impl Template {
             ),
             false => Body::Text(text.to_owned()),
         };
-        let (mut has_placeholder, mut has_token) = (false, false);
+        let (mut has_placeholder, mut has_token, mut has_expiry) = (false, false, false);
         body.fill(&mut |name| {
             has_placeholder = true;
             has_token |= name == TOKEN;
+            has_expiry |= name == EXPIRY;
             String::new()
         })?;
         if !has_placeholder {
@@ -90,6 +93,7 @@ impl Template {
         Ok(Self {
             body,
             token: token.transpose()?,
+            has_expiry,
         })
     }
 }
@@ -100,6 +104,11 @@ impl BodyTemplate for Template {
             Body::Json(_) => "application/json",
             Body::Text(_) => "text/plain; charset=UTF-8",
         }
+    }
+
+    /// A receiver that needs the expiry of an alert keeps a list of them, as Alertmanager does.
+    fn needs_repetition(&self) -> bool {
+        self.has_expiry
     }
 
     fn render(&self, notification: &Notification, site: &str, now: UnixMillis) -> String {
@@ -126,9 +135,9 @@ impl BodyTemplate for Template {
             (Some("Test"), _) => (id.clone(), "info", EVENT_LIFETIME),
             _ => (id.clone(), "warning", EVENT_LIFETIME),
         };
-        let (action, lifetime) = match (member("State"), member("NewStateValue")) {
-            (Some("ended"), _) | (_, Some("OK")) => ("resolve", Duration::ZERO),
-            _ => ("trigger", lifetime),
+        let (action, expiry) = match (member("State"), member("NewStateValue")) {
+            (Some("ended"), _) | (_, Some("OK")) => ("resolve", notification.time),
+            _ => ("trigger", now.max(notification.time).plus(lifetime)),
         };
         let filled = self.body.fill(&mut |placeholder| match placeholder {
             "subject" => notification.subject.clone(),
@@ -142,7 +151,7 @@ impl BodyTemplate for Template {
             "severity" => severity.to_owned(),
             "key" => key.clone(),
             "action" => action.to_owned(),
-            "expiry" => iso8601(now.max(notification.time).plus(lifetime)),
+            EXPIRY => iso8601(expiry),
             TOKEN => self
                 .token
                 .as_ref()
@@ -218,8 +227,13 @@ fn filtered(value: &str, filter: &str) -> Option<String> {
             .replace('<', "&lt;")
             .replace('>', "&gt;"),
         // Markdown has no escapes in a code block, and Mattermost translates `<!channel>` even
-        // there. A zero-width space breaks both a fence and a mention.
-        "code" => value.replace('`', "`\u{200b}").replace('<', "<\u{200b}"),
+        // there. A zero-width space breaks both a fence and a mention. A single backtick gets none,
+        // because the reader would copy it with the command that follows. The second pass separates
+        // the pairs of a longer run.
+        "code" => value
+            .replace("``", "`\u{200b}`")
+            .replace("``", "`\u{200b}`")
+            .replace('<', "<\u{200b}"),
         _ => {
             let limit: usize = filter.parse().ok()?;
             let kept = limit.checked_sub(ELLIPSIS.len())?;
@@ -227,7 +241,9 @@ fn filtered(value: &str, filter: &str) -> Option<String> {
                 return Some(value.to_owned());
             }
             let start = (0..=kept).rev().find_map(|end| value.get(..end))?;
-            format!("{start}{ELLIPSIS}")
+            // The beginning of a command could do something else than the whole.
+            let lines = start.rfind('\n').and_then(|end| start.get(..=end));
+            format!("{}{ELLIPSIS}", lines.unwrap_or(start))
         }
     })
 }

@@ -29,6 +29,9 @@ pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reac
 pub(crate) const BLOCKED: Declaration = Declaration::new(Unusable, new_block);
 pub(crate) const UNBLOCKED: Declaration = Declaration::new(Reachable, lifted_block);
 
+const BLOCK_ALL: &str =
+    "BlockPublicAcls=true,IgnorePublicAcls=true,BlockPublicPolicy=true,RestrictPublicBuckets=true";
+
 fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
     let (name, bucket) = (subject.parameter("bucketName")?, former(subject)?);
     let label = format!("the bucket {name}");
@@ -54,9 +57,16 @@ fn new_block(subject: &Subject<'_>) -> Option<Description> {
 fn lifted_block(subject: &Subject<'_>) -> Option<Description> {
     let name = subject.parameter("bucketName")?;
     (former(subject)?.is_restricted() && !restricts(subject)).then(|| {
+        let block = subject.aws(
+            "s3api put-public-access-block",
+            &[
+                ("bucket", name),
+                ("public-access-block-configuration", BLOCK_ALL),
+            ],
+        );
         Description::advising(
             format!("The public policy of the bucket {name} is no longer blocked."),
-            "set RestrictPublicBuckets with `aws s3api put-public-access-block`".to_owned(),
+            format!("to block all public access, run `{block}`"),
         )
     })
 }

@@ -73,13 +73,27 @@ fn hidden_versions(subject: &Subject<'_>) -> Option<Description> {
 
 fn deleted_replicas(subject: &Subject<'_>) -> Option<Description> {
     let secret = former(subject)?;
-    let regions = Subject::texts(subject.value("removeReplicaRegions")).join(", ");
+    let regions = Subject::texts(subject.value("removeReplicaRegions"));
+    let replicas = regions
+        .iter()
+        .map(|region| format!(r#"{{"Region":"{region}"}}"#));
+    let replicas = format!("[{}]", Vec::from_iter(replicas).join(","));
+    let replicate = subject.aws(
+        "secretsmanager replicate-secret-to-regions",
+        &[
+            ("secret-id", &secret.arn),
+            ("add-replica-regions", &replicas),
+        ],
+    );
+    let regions = regions.join(", ");
     Some(Description::advising(
         format!(
             "The replicas of the secret {} in {regions} were deleted.",
             secret.record.name
         ),
-        "choose their keys, and run `aws secretsmanager replicate-secret-to-regions`".to_owned(),
+        format!(
+            "add a KmsKeyId for each replica that needs a key of its own, and run `{replicate}`"
+        ),
     ))
 }
 

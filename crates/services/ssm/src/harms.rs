@@ -2,7 +2,7 @@
 
 use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Unusable};
-use strongroom_core::harm::{Declaration, Description, Subject, quote};
+use strongroom_core::harm::{Declaration, Description, Subject};
 
 pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
 pub(crate) const UNLABELLED: Declaration = Declaration::new(Unusable, removed_labels);
@@ -34,18 +34,22 @@ fn removed_labels(subject: &Subject<'_>) -> Option<Description> {
     else {
         return None;
     };
+    // As JSON, a label that begins with a hyphen is no option.
+    let list = format!("[\"{}\"]", labels.join("\",\""));
     let command = subject.aws(
         "ssm label-parameter-version",
-        &[("name", name), ("parameter-version", &version.to_string())],
+        &[
+            ("name", name),
+            ("parameter-version", &version.to_string()),
+            ("labels", &list),
+        ],
     );
-    // As JSON, a label that begins with a hyphen is no option.
-    let list = quote(&format!("[\"{}\"]", labels.join("\",\"")));
     Some(Description::new(
         format!(
             "The parameter {name} has lost the labels {}. Reads that use them fail.",
             labels.join(", ")
         ),
-        format!("{command} --labels={list}"),
+        command,
     ))
 }
 

@@ -5,6 +5,7 @@ use std::slice;
 use std::sync::Arc;
 
 use strongroom_audit::{IdentityKind, Outcome, Record, Value};
+use strongroom_base::command::{Command, quoted};
 use strongroom_base::id::AccountId;
 use strongroom_policy::{ArnParts, Grammar, Policy};
 
@@ -123,14 +124,11 @@ impl Subject<'_> {
     }
 
     /// Returns a command of the AWS CLI for the Region of the call. `words` is not quoted for the
-    /// shell, so it must be a constant.
+    /// shell, so it must be a constant. The server's address is added when the message is sent.
     pub fn aws(&self, words: &str, options: &[(&str, &str)]) -> String {
-        let region = [("region", self.record.region.as_str())];
-        let options = options
-            .iter()
-            .chain(&region)
-            .map(|(name, value)| format!(" --{name}={}", quote(value)));
-        format!("aws {words}{}", String::from_iter(options))
+        let command = Command::aws(words, &self.record.region);
+        let add = |command: Command, (name, value): &(&str, &str)| command.option(name, value);
+        options.iter().fold(command, add).to_string()
     }
 }
 
@@ -196,7 +194,7 @@ pub fn inline_policy(document: &str) -> Option<String> {
         .to_string()
         .replace('<', r"\u003c")
         .replace('`', r"\u0060");
-    (quote(&line).len() <= POLICY_BYTES_MAX).then_some(line)
+    (quoted(&line).len() <= POLICY_BYTES_MAX).then_some(line)
 }
 
 /// Returns whether a shown policy names a deleted user or role, which appears as its unique ID
@@ -221,15 +219,6 @@ pub fn enumerate(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut shown = Vec::from_iter(names.by_ref().take(NAMES_SHOWN_MAX));
     shown.extend(names.next().map(|_| "others".to_owned()));
     shown.join(", ")
-}
-
-/// Quotes `text`, which a caller may have chosen, as a single shell word.
-pub fn quote(text: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_-./:=@+,".contains(&byte);
-    match !text.is_empty() && text.bytes().all(is_plain) {
-        true => text.to_owned(),
-        false => format!("'{}'", text.replace('\'', r"'\''")),
-    }
 }
 
 fn text<'v>(object: Option<&'v Value>, name: &str) -> Option<&'v str> {

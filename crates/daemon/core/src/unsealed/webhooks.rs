@@ -33,6 +33,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// SNS API, CreateTopic.
 const NAME_LENGTH_MAX: usize = 256;
 
+/// How often open alerts are sent again to a receiver that forgets them when it restarts
+/// (Alertmanager's documentation, "Alerts API").
+pub const REPETITION_INTERVAL: Duration = Duration::from_secs(30);
+/// How long the end of an alert is repeated too, so that such a receiver passes it on.
+pub const END_REPETITION_TIME: Duration = Duration::from_secs(5 * 60);
+
 /// A `[[webhook]]` table.
 pub struct WebhookOptions {
     /// The SNS topic ARN by which alarms name the webhook.
@@ -129,6 +135,10 @@ impl fmt::Display for DeliveryError {
                 write!(out, "The webhook returned HTTP status {}.", code.as_u16())
             }
             Self::MailInsecure => out.write_str("The mail server offers no trusted TLS."),
+            Self::MailRefused(code @ ..500) => write!(
+                out,
+                "The mail server returned SMTP code {code}, which is a temporary failure."
+            ),
             Self::MailRefused(code) | Self::MailRejected(code) => {
                 write!(out, "The mail server returned SMTP code {code}.")
             }
@@ -186,6 +196,14 @@ impl Webhooks {
     /// Returns the account in the topic of a configured webhook.
     pub fn account(&self, topic: &str) -> Option<AccountId> {
         self.by_topic.get(topic).map(|webhook| webhook.account)
+    }
+
+    /// Returns the account and Region in `topic`, if its webhook needs open alerts again every
+    /// [`REPETITION_INTERVAL`].
+    pub fn repeating(&self, topic: &str) -> Option<(AccountId, &Region)> {
+        let webhook = self.by_topic.get(topic)?;
+        let is_needed = webhook.template.as_ref()?.needs_repetition();
+        is_needed.then_some((webhook.account, &webhook.region))
     }
 
     /// Returns whether the webhook is paused after a failure, and that pause began recently. The

@@ -4,12 +4,13 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::CertificateDer;
 use webpki::EndEntityCert;
 
 use crate::http::tls::Certificate;
 use crate::server::notices::ClientSettings;
 use crate::server::tls_review::{CA_FILE, Review};
+use crate::server::x509::Parsed;
 
 /// Returns the connection settings for the endpoint at `address`, which uses TLS if there is a
 /// `certificate`.
@@ -46,14 +47,16 @@ pub fn root_of(certificate: &Certificate) -> Option<Vec<u8>> {
     Some(root.to_vec())
 }
 
-/// Returns the certificate's first DNS name without a wildcard, or `None` if the certificate is
-/// valid for `address` itself.
-fn name_in(certificate: &CertificateDer<'_>, address: IpAddr) -> Option<String> {
-    let certificate = EndEntityCert::try_from(certificate).ok()?;
-    let of_address = certificate.verify_is_valid_for_subject_name(&ServerName::from(address));
-    let mut names = certificate.valid_dns_names();
-    let name = names.find(|name| !name.starts_with('*'))?;
-    of_address.is_err().then(|| name.to_owned())
+/// Returns the host for the certificate's first name without a wildcard, or `None` if the
+/// certificate is valid for `address` itself. An IP address counts only if the listener has them all.
+fn name_in(certificate: &CertificateDer<'static>, address: IpAddr) -> Option<String> {
+    let certificate = Parsed::new(certificate).filter(|it| !it.covers(&address.to_string()))?;
+    let mut names = certificate.names().into_iter();
+    names.find_map(|name| match name.parse::<IpAddr>() {
+        Ok(_) if !address.is_unspecified() => None,
+        Ok(IpAddr::V6(_)) => address.is_ipv6().then(|| format!("[{name}]")),
+        Ok(IpAddr::V4(_)) | Err(_) => Some(name).filter(|name| !name.starts_with('*')),
+    })
 }
 
 /// Returns whether the certificate is self-issued, which means that its issuer equals its subject.

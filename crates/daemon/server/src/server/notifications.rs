@@ -30,7 +30,9 @@ pub fn start(
         Arc::clone(&server.settings.webhooks),
         server.folder.path().to_owned(),
     );
-    if let Some(reporter) = Reporter::open(&server.env, webhooks, subscriptions, folder, sender) {
+    let target = server.settings.sections.get();
+    let reporter = Reporter::open(&server.env, webhooks, subscriptions, folder, sender, target);
+    if let Some(reporter) = reporter {
         strongroom_workers::spawn(runner::run(Conditions {
             server: Arc::clone(server),
             reporter,

@@ -17,7 +17,7 @@ use strongroom_core::unsealed::{Core, DeliveryError};
 use strongroom_store::{Cursor, Name, StoreError, Table};
 
 use super::journal::Journal;
-use super::{failed_topics, formats};
+use super::{failed_topics, formats, repetition};
 use crate::leadership::leading;
 use crate::records::NotificationRecord;
 use crate::resources::RESOURCES_LOCK;
@@ -45,16 +45,20 @@ impl Drop for Task {
     }
 }
 
-/// Starts a task for each webhook that has notifications waiting and no task yet.
+/// Starts a task for each webhook that has no task yet, and notifications to send or to repeat.
 pub(crate) fn dispatch(core: &Arc<Core>) -> Result<(), Failure> {
     let has_any = |scope: &[&[u8]]| core.records.has_any(Table::AlarmNotifications, scope);
     let tasks = core.extensions.get::<Tasks>();
     let mut topics = core.settings.webhooks.topics().peekable();
-    if topics.peek().is_none() || !has_any(&[])? {
+    if topics.peek().is_none() {
         return Ok(());
     }
+    let is_any_waiting = has_any(&[])?;
     for topic in topics {
-        if has_any(&[topic.as_bytes()])? && locked(&tasks.0).insert(topic.to_owned()) {
+        let is_waiting = is_any_waiting && has_any(&[topic.as_bytes()])?;
+        if (is_waiting || repetition::is_due(core, topic))
+            && locked(&tasks.0).insert(topic.to_owned())
+        {
             let task = Task {
                 tasks: Arc::clone(&tasks),
                 topic: topic.to_owned(),
@@ -106,7 +110,7 @@ async fn deliver_all(service: &Weak<Core>, topic: &str) -> Result<(), Failure> {
             tokio::time::sleep(backoff.after_failure(PAUSE_MIN, PAUSE_MAX)).await;
         }
     }
-    Ok(())
+    repetition::repeat_if_due(service, topic).await
 }
 
 /// Returns the names of a topic's notifications, oldest first.

@@ -1,7 +1,7 @@
 //! The commands that reverse a change of a user, group, role or policy.
 
 use strongroom_core::harm::reach::Account;
-use strongroom_core::harm::{Subject, inline_policy, quote};
+use strongroom_core::harm::{Subject, inline_policy};
 use strongroom_core::identity::Uncommitted;
 use strongroom_core::storage::records::{PoliciesRecord, TagRecord};
 use strongroom_core::storage::repository::EntityName;
@@ -128,13 +128,10 @@ fn former_tags(subject: &Subject<'_>) -> Option<String> {
     ];
     let commands = steps.into_iter().filter(|(_, _, items)| !items.is_empty());
     let commands = commands.map(|(verb, option, items)| {
-        let command = subject.aws(
+        let list = format!("[{}]", items.join(","));
+        subject.aws(
             &format!("iam {verb}-{kind}"),
-            &[(&format!("{kind}-name"), name)],
-        );
-        format!(
-            "{command} --{option}={}",
-            quote(&format!("[{}]", items.join(",")))
+            &[(&format!("{kind}-name"), name), (option, &list)],
         )
     });
     Some(Vec::from_iter(commands).join(" && "))

@@ -2,10 +2,13 @@
 //!
 //! INVARIANT: a condition is reported as ended only if its checks run, and no node still sees it.
 
+mod repetition;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strongroom_base::command::Target;
 use strongroom_base::id::uuid;
 use strongroom_base::{Env, Instant, UnixMillis};
 use strongroom_core::unsealed::Notification;
@@ -14,6 +17,7 @@ use strongroom_health::{Condition, Severity};
 use super::claims::Role;
 use super::origin::Origin;
 use crate::message::Message;
+use repetition::Repetition;
 
 const REMINDER: Duration = Duration::from_secs(60 * 60);
 /// The pause between messages about further causes of a condition that holds.
@@ -67,6 +71,8 @@ pub(super) struct Tracker {
     /// For those that ended lately: when, and after how many beginnings.
     #[serde(skip)]
     ended: BTreeMap<String, (Instant, u8)>,
+    #[serde(skip)]
+    repetition: Repetition,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -75,6 +81,9 @@ struct Open {
     causes: BTreeSet<String>,
     #[serde(default)]
     origin: Origin,
+    /// When this server began to report it, in milliseconds.
+    #[serde(default)]
+    start: Option<i64>,
     #[serde(skip)]
     beginnings: u8,
     #[serde(skip)]
@@ -84,7 +93,7 @@ struct Open {
 }
 
 /// A message that waits.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Change {
     id: String,
     time: i64,
@@ -133,14 +142,18 @@ impl Tracker {
                 next_step,
             });
         }
+        for open in self.open.values_mut() {
+            open.start.get_or_insert(env.clock.now().0);
+        }
     }
 
     pub(super) fn next(&self) -> Option<&Change> {
-        self.queue.first()
+        self.queue.first().or(self.repetition.next())
     }
 
     pub(super) fn remove(&mut self, id: &str) {
         self.queue.retain(|change| change.id != id);
+        self.repetition.remove(id);
     }
 
     pub(super) fn is_waiting(&self, name: &str) -> bool {
@@ -271,7 +284,12 @@ impl Open {
 
 impl Change {
     /// `server` is absent for the webhook of an account.
-    pub(super) fn notification(&self, topic: &str, server: Option<&str>) -> Notification {
+    pub(super) fn notification(
+        &self,
+        topic: &str,
+        server: Option<&str>,
+        target: &Target,
+    ) -> Notification {
         let condition = condition(&self.name);
         let severity = condition
             .map_or(Severity::Warning, Condition::severity)
@@ -286,12 +304,13 @@ impl Change {
             State::Ended => format!("{heading} {}", self.name),
             State::Began | State::Continues => format!("{heading} {}: {summary}", self.name),
         };
+        let next_step = self.next_step.as_deref().map(|step| target.direct(step));
         Message::new("Condition", UnixMillis(self.time), &subject)
             .member("Name", self.name.as_str())
             .member("State", state)
             .member("Severity", severity)
             .list("Causes", "Cause", &self.causes)
-            .field("NextStep", "Next step", self.next_step.as_deref())
+            .field("NextStep", "Next step", next_step.as_deref())
             .field("Server", "Server", server)
             .field("Site", "Site", self.origin.site.as_deref())
             .field("Node", "Node", self.origin.node.as_deref())

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_base::UnixMillis;
+use strongroom_base::command::Target;
 use strongroom_base::id::uuid;
 use strongroom_core::failure::Failure;
 use strongroom_core::runner::{Next, Routine};
@@ -144,8 +145,8 @@ impl Lane {
             .filter(|event| ![sent.as_deref(), in_flight].contains(&Some(event.id.as_str())));
         let plan = self.windows.plan((now, core.env.clock.now()), unsent);
         if let Some(event) = plan.next.filter(|_| self.courier.is_ready(now)) {
-            self.courier
-                .send(&core.settings.webhooks, notification(event));
+            let notification = notification(event, &core.settings.sections.get::<Target>());
+            self.courier.send(&core.settings.webhooks, notification);
         }
         for events in &plan.merges {
             for part in events.chunks(DELETIONS_PER_COMMIT) {
@@ -200,11 +201,13 @@ fn abandonment(core: &Core, summary: &EventRecord) -> Finding {
         &summary.topic,
         summary.rejection.as_deref().unwrap_or_default(),
     );
+    // Whoever shows the condition names the server.
+    let search = search(summary, &Target::default());
     failing(
         &core.settings.webhooks,
         topic,
         format!("an event for {topic} was abandoned within the last day: {error}"),
-        &format!("read the events with `{}`; then {REPAIR}", search(summary)),
+        &format!("read the events with `{search}`; then {REPAIR}"),
     )
 }
 

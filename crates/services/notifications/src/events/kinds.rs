@@ -1,5 +1,6 @@
 //! The events that no service declares: the use of a root user, and any call that a rule names.
 
+use strongroom_base::command::Command;
 use strongroom_core::catalog::Declared;
 use strongroom_core::harm::{Declaration, Description, Subject};
 
@@ -31,9 +32,8 @@ fn root_use(subject: &Subject<'_>) -> Option<Description> {
     let sentence = format!(
         "The root user called {operation}. Its further {similar} within an hour send no such message."
     );
-    let undo = format!(
-        "strongroom account reset-root {} --reason 'unexpected use of the root user'",
-        subject.record.account
-    );
-    Some(Description::new(sentence, undo))
+    let undo = Command::strongroom("account reset-root")
+        .argument(subject.record.account)
+        .option("reason", "unexpected use of the root user");
+    Some(Description::new(sentence, undo.to_string()))
 }

@@ -6,11 +6,12 @@
 use strongroom_audit::cloudtrail::Event;
 use strongroom_audit::{IdentityKind, Record};
 use strongroom_aws::time::iso8601;
+use strongroom_base::command::{Command, ENDPOINT_URL, REGION, Target};
 use strongroom_base::id::AccountId;
 use strongroom_core::harm::{Declaration, Description};
 use strongroom_core::unsealed::Notification;
 
-use crate::message::Message;
+use crate::message::{Message, target_for};
 use crate::names::{key_id, short_names};
 use crate::records::{EventRecord, NAMES_MAX, SHORT_NAMES_MAX};
 use crate::subscription::Rule;
@@ -66,21 +67,23 @@ pub(super) fn event_record(
         resources,
         server: None,
         rejection: None,
+        regions: Some(vec![record.region.to_string()]),
+        changes: None,
         next_step: description.next_step,
-        undo: description
-            .undo
-            .map(|undo| in_account(undo, record.account)),
+        undo: description.undo.map(|undo| in_account(undo, record)),
     }
 }
 
-pub(super) fn notification(event: &EventRecord) -> Notification {
+pub(super) fn notification(event: &EventRecord, target: &Target) -> Notification {
+    let target = target_for(target, event.server.as_deref());
+    let directed = |text: &Option<String>| text.as_deref().map(|text| target.direct(text));
     let (message, undo, next_step) = match event.is_summary() || event.is_routine() {
         false => (
             Message::new("Event", event.time.into(), &event.description),
-            event.undo.as_deref(),
-            event.next_step.as_deref(),
+            directed(&event.undo),
+            directed(&event.next_step),
         ),
-        true => (summary(event), None, None),
+        true => (summary(event, &target), None, None),
     };
     let names = event.names.iter().flatten();
     let names = Vec::from_iter(names.map(|name| key_id(name).unwrap_or(name)));
@@ -98,51 +101,69 @@ pub(super) fn notification(event: &EventRecord) -> Notification {
         .field("Account", "Account", event.account.as_deref())
         .field("Server", "Server", event.server.as_deref())
         .list("Resources", "Resource", &event.resources)
-        .field("NextStep", "Next step", next_step)
-        .field("Undo", "To undo", undo)
+        .field("NextStep", "Next step", next_step.as_deref())
+        .field("Undo", "To undo", undo.as_deref())
         .finish(&event.id, &event.topic)
 }
 
 /// A bare name means another resource to a reader who has the settings of another account or server.
-fn in_account(undo: String, account: AccountId) -> String {
+fn in_account(undo: String, record: &Record) -> String {
     // An ARN within a quoted policy does not select the resource.
     let unquoted = undo.split('\'').next().unwrap_or_default();
     let names_account = unquoted
         .split(':')
         .any(|part| part.parse::<AccountId>().is_ok());
     match undo.starts_with("aws ") && !names_account {
-        true => format!(
-            "test \"$(aws sts get-caller-identity --query=Account --output=text)\" = {account} && {undo}"
-        ),
+        true => {
+            let caller = Command::aws("sts get-caller-identity", &record.region)
+                .option("query", "Account")
+                .option("output", "text");
+            format!("test \"$({caller})\" = {} && {undo}", record.account)
+        }
         false => undo,
     }
 }
 
-fn summary(event: &EventRecord) -> Message {
+fn summary(event: &EventRecord, target: &Target) -> Message {
     let last = iso8601(event.last_time.into());
-    let events = match event.is_routine() {
-        true => format!("Daily summary of routine changes: {}", event.count),
-        false => format!("{} more events of the kind {}", event.count, event.name),
+    let (events, listed) = match event.is_routine() {
+        true => (
+            format!("Daily summary of routine changes: {}", event.count),
+            "changes and names",
+        ),
+        false => (
+            format!("{} more events of the kind {}", event.count, event.name),
+            "names",
+        ),
     };
     let subject = format!(
-        "{events}. At most {SHORT_NAMES_MAX} names, and {NAMES_MAX} people and resources, follow."
+        "{events}. At most {SHORT_NAMES_MAX} {listed}, and {NAMES_MAX} people and resources, follow."
     );
-    Message::new("Event", event.time.into(), &subject)
+    let message = Message::new("Event", event.time.into(), &subject)
         .field("LastTime", "Until", Some(&last))
-        .field("Search", "To list them", Some(&search(event)))
+        .field("Search", "To list them", Some(&search(event, target)));
+    match event.is_routine() {
+        true => message.list("Changes", "Change", &event.changes()),
+        false => message,
+    }
 }
 
-/// Returns the command that lists the audit records of `event`.
-pub(super) fn search(event: &EventRecord) -> String {
-    let operations = event
-        .operations
-        .iter()
-        .map(|name| format!(" --operation {name}"));
-    format!(
-        "strongroom audit list --from {}{}",
-        iso8601(event.time.into()),
-        String::from_iter(operations)
-    )
+/// Returns the commands that list the audit records of `event`. The API searches one account and
+/// Region at a time, so only an operator can list those of several accounts, or of the server.
+pub(super) fn search(event: &EventRecord, target: &Target) -> String {
+    let period = Command::strongroom("audit list")
+        .option("from", iso8601(event.time.into()))
+        .option("to", iso8601(event.last_time.into()));
+    let select = |list: Command, name: &String| list.option("operation", name);
+    let list = event.operations.iter().fold(period, select);
+    if event.account.is_none() {
+        let on_server = list.flag("all-nodes").to_string();
+        return target.without(ENDPOINT_URL).direct(&on_server);
+    }
+    let regions = event.regions.iter().flatten();
+    let each = regions.map(|region| list.clone().option(REGION, region));
+    let all = each.reduce(|all, next| all.and_then(&next));
+    target.direct(&all.unwrap_or(list).to_string())
 }
 
 fn person(record: &Record, event: &Event<'_>) -> String {

@@ -24,6 +24,8 @@ pub(crate) fn event(name: &str, number: i64) -> EventRecord {
         harm: None,
         service: None,
         rejection: None,
+        regions: None,
+        changes: None,
     }
 }
 
@@ -78,4 +80,27 @@ fn a_full_summary_keeps_an_alias_in_place_of_a_key_id() {
     let names = summary.names.unwrap();
     assert_eq!(names.len(), SHORT_NAMES_MAX);
     assert_eq!(names[0], "alias/production");
+}
+
+#[test]
+fn a_full_daily_summary_still_says_who_got_what() {
+    let change = |sentence: &str, name: String| EventRecord {
+        description: sentence.into(),
+        names: Some(vec![name]),
+        ..event(ROUTINE, 0)
+    };
+    let mut summary = change("TagResource was called.", "alias/first".into());
+    for number in 0..100 {
+        summary.absorb(&change("TagResource was called.", number.to_string()));
+    }
+    for _ in 0..2 {
+        summary.absorb(&change("dave got access to key a.", "user/dave".into()));
+    }
+    let changes = summary.changes();
+    assert_eq!(changes.len(), SHORT_NAMES_MAX);
+    let expected = [
+        "dave got access to key a, by p",
+        "TagResource was called (alias/first), by p",
+    ];
+    assert_eq!(changes[..2], expected);
 }

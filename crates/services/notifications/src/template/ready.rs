@@ -29,7 +29,7 @@ const READY: [(&str, &str); 7] = [
                 "custom_details": {"text": "{{text}}"}}}"#,
     ),
     // The labels identify an alert, and Alertmanager drops the empty ones. Without `endsAt`, the
-    // alert would end unless it is repeated.
+    // alerts of a server that has stopped would be resolved.
     (
         "alertmanager",
         r#"[{"labels": {"alertname": "{{name}}", "severity": "{{severity}}", "key": "{{key}}",

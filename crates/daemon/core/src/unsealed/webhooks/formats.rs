@@ -26,6 +26,9 @@ pub trait BodyTemplate: Send + Sync {
     /// Returns the media type of its bodies.
     fn content_type(&self) -> &'static str;
 
+    /// Returns whether its receiver expects open alerts to be repeated.
+    fn needs_repetition(&self) -> bool;
+
     /// Returns the body of a request that `site` sends at `now`.
     fn render(&self, notification: &Notification, site: &str, now: UnixMillis) -> String;
 }

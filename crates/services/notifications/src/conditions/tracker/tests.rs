@@ -41,7 +41,11 @@ fn origin(site: &str, node: &str) -> Origin {
 /// Returns the identity of the last queued message in PagerDuty and in Alertmanager.
 fn identities(tracker: &Tracker) -> [Value; 2] {
     let topic = format!("arn:aws:sns:us-east-1:111122223333:{}", "t".repeat(256));
-    let notification = tracker.queue.last().unwrap().notification(&topic, None);
+    let notification = tracker
+        .queue
+        .last()
+        .unwrap()
+        .notification(&topic, None, &Target::default());
     [("pagerduty", "/dedup_key"), ("alertmanager", "/0/labels")].map(|(name, identity)| {
         let mut token = Some(strongroom_base::Secret::new("t".to_owned()));
         let template = Template::parse(name, &mut token).unwrap();
@@ -237,4 +241,56 @@ fn an_outage_of_etcd_ends_with_the_first_complete_observations_and_ends_nothing_
         ];
         check(&mut Tracker::default(), name, &steps);
     }
+}
+
+#[test]
+fn only_what_a_server_reports_and_sees_is_repeated() {
+    let (env, name) = (Env::system(), "backup_failed");
+    let mut tracker = begun(name, origin("main", "a"));
+    let began = tracker.queue.remove(0);
+    let check_rounds = |tracker: &mut Tracker, steps: &[Step]| {
+        for (second, complete_since, causes, expected) in steps {
+            tracker.repeat(&env, at(*second), &view(name, *complete_since, causes));
+            let sent = Vec::from_iter(std::iter::from_fn(|| {
+                let change = tracker.next()?.clone();
+                tracker.remove(&change.id);
+                Some(change.state)
+            }));
+            assert_eq!(sent, Vec::from_iter(*expected), "at {second}");
+        }
+    };
+    let while_open: [Step; 6] = [
+        (0, Some(0), A, None),
+        (30, Some(0), A, Some(Began)),
+        (59, Some(0), A, None),
+        (60, None, &[], None),
+        (90, Some(90), &[("a", Foreign)], None),
+        (120, Some(90), &[("a", Inherited)], Some(Began)),
+    ];
+    check_rounds(&mut tracker, &while_open);
+    // A repetition that waits for its receiver does not outlast its condition.
+    tracker.repeat(&env, at(150), &view(name, Some(90), A));
+    assert!(tracker.next().is_some());
+    check_rounds(&mut tracker, &[(151, None, &[], None)]);
+
+    let end = Change {
+        state: Ended,
+        ..began
+    };
+    tracker.queue.push(end.clone());
+    let after_end: [Step; 5] = [
+        (152, Some(152), &[], Some(Ended)),
+        (180, Some(152), &[], Some(Ended)),
+        (210, None, &[], None),
+        (440, Some(440), &[], Some(Ended)),
+        (470, Some(440), &[], None),
+    ];
+    check_rounds(&mut tracker, &after_end);
+    tracker.queue.push(end);
+    let returning: [Step; 3] = [
+        (471, Some(440), &[], Some(Ended)),
+        (472, Some(440), &[("a", Foreign)], None),
+        (500, Some(440), &[], None),
+    ];
+    check_rounds(&mut tracker, &returning);
 }
