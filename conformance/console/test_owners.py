@@ -239,7 +239,7 @@ def test_a_user_s_page_shows_the_findings_of_the_server_s_review(
     console.sign_in(account.root)
     console.open("users/lead?tab=access")
     expect(console.rows("Permissions").filter(has_text="the audit log may lack its uses")).to_have_count(3)
-    expect(console.main).not_to_contain_text("strongroom revoke")
+    expect(console.main.get_by_role("button", name="Narrow")).to_have_count(0)
     console.open("users")
     console.start_reviews_at(since)
     console.run_in_worker(ADD_A_PAGE)
@@ -255,13 +255,20 @@ def test_a_user_s_page_shows_the_findings_of_the_server_s_review(
     ]
     start = datetime.datetime.fromisoformat(since).timestamp()
     review = account.access._call("ListUnusedAccess", {"Principal": "lead", "StartTime": start})
-    commands = [command for finding in review["Findings"] for command in finding["Commands"]]
-    assert len(commands) == 2
-    for text in [*commands, *review["NotReviewed"], "secret used (read) in eu-west-1", "other/* (share)"]:
+    for text in [*review["NotReviewed"], "secret used (read) in eu-west-1", "other/* (share)"]:
         expect(console.main).to_contain_text(text)
-    console.main.get_by_text("Commands").first.click()
     console.page.screenshot(path=tmp_path / "unused.png", full_page=True)
     check_accessible(console)
+
+    for subject, is_used in [("Read on secret timed", False), ("Read and write on the secrets in billing/*", True)]:
+        console.click(f"Remove {subject} from user/lead")
+        expect(console.dialog.get_by_text("This permission is in use")).to_have_count(int(is_used))
+        console.click("Cancel")
+    console.click("Narrow Read and write on the secrets in billing/* of user/lead", "Narrow access")
+    expect(console.flash).to_contain_text("user/lead now has: Read on secret billing/db.")
+    secrets = account.client("secretsmanager", lead)
+    secrets.get_secret_value(SecretId="billing/db")
+    refused(secrets.get_secret_value, "AccessDeniedException", SecretId="billing/api")
 
 
 @pytest.mark.long
