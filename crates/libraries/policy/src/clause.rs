@@ -131,6 +131,16 @@ impl Clause {
             })
     }
 
+    /// Returns whether `weak` holds whenever this clause does. In doubt it returns false.
+    pub(crate) fn implies(&self, weak: &Self) -> bool {
+        (&self.key, self.set, self.if_exists) == (&weak.key, weak.set, weak.if_exists)
+            && match (self.polarity, weak.polarity) {
+                (Polarity::Positive, Polarity::Positive) => weak.test.includes(&self.test),
+                (Polarity::Negated, Polarity::Negated) => self.test.includes(&weak.test),
+                _ => false,
+            }
+    }
+
     /// Returns the key and a list of literal prefixes, if the clause can hold only for a single
     /// value that starts with one of them.
     pub(crate) fn required_prefixes(&self) -> Option<(&str, Vec<&str>)> {
@@ -291,6 +301,34 @@ impl Test {
         }
     }
 
+    /// Returns whether every value that fits `narrow` fits this test. In doubt it returns false.
+    fn includes(&self, narrow: &Self) -> bool {
+        match (self, narrow) {
+            (Self::Text(wide), Self::Text(narrow))
+            | (Self::FoldedText(wide), Self::FoldedText(narrow))
+            | (Self::Arn(wide), Self::Arn(narrow)) => covers(wide, narrow, Template::eq),
+            (Self::Pattern(wide), Self::Text(narrow)) => covers(wide, narrow, matches_text),
+            // A `?` would match a `*` of the narrow pattern, although that `*` covers more.
+            (Self::Pattern(wide), Self::Pattern(narrow)) => covers(wide, narrow, |wide, narrow| {
+                let has_any_one = matches!(wide, Template::Plain(text) if text.contains('?'));
+                wide == narrow || !has_any_one && matches_text(wide, narrow)
+            }),
+            (Self::Text(wide), Self::Pattern(narrow)) => covers(wide, narrow, |wide, narrow| {
+                wide == narrow
+                    && matches!(wide, Template::Plain(text) if !text.contains(['*', '?']))
+            }),
+            (Self::Number(relation, wide), Self::Number(other, narrow))
+            | (Self::Date(relation, wide), Self::Date(other, narrow)) => {
+                let is_within = |wide: &Decimal, narrow: &Decimal| {
+                    wide == narrow || relation.is_met(narrow, wide)
+                };
+                relation == other && covers(wide, narrow, is_within)
+            }
+            (Self::Ip(wide), Self::Ip(narrow)) => covers(wide, narrow, Network::eq),
+            _ => self == narrow,
+        }
+    }
+
     /// Returns whether any policy value matches the request's `value`.
     fn fits(&self, value: &str, context: &dyn Context) -> Result<bool, Undetermined> {
         Ok(match self {
@@ -331,6 +369,20 @@ impl Relation {
             Self::Greater => order.is_gt(),
             Self::GreaterOrEquals => order.is_ge(),
         }
+    }
+}
+
+/// Returns whether each of the `narrow` policy values is included in one of the `wide` ones.
+fn covers<T>(wide: &[T], narrow: &[T], includes: impl Fn(&T, &T) -> bool) -> bool {
+    let mut narrow = narrow.iter();
+    narrow.all(|narrow| wide.iter().any(|wide| includes(wide, narrow)))
+}
+
+/// Returns whether `pattern` matches the characters of `text`, unless either has variables.
+fn matches_text(pattern: &Template, text: &Template) -> bool {
+    match (pattern, text) {
+        (Template::Plain(pattern), Template::Plain(text)) => matches(pattern, text),
+        _ => false,
     }
 }
 

@@ -7,47 +7,67 @@ use crate::decide::{is_always_allowed, is_possibly_allowed};
 use crate::decision::PolicyType;
 use crate::document::Effect;
 
+/// The conditions on which a request depends, because their keys are undetermined.
+pub struct OpenConditions {
+    has_boundary: bool,
+    allows: Vec<Term>,
+    denies: Vec<Term>,
+}
+
 /// A statement that matches for some values of the undetermined condition keys.
-struct Term<'c> {
+struct Term {
     policy_type: PolicyType,
     word: Word,
-    clauses: &'c [Clause],
+    /// Its conditions on those keys.
+    clauses: Vec<Clause>,
 }
 
 /// Returns whether the policies of `after` may allow more than those of `before`. They do if, for
 /// some values of the undetermined condition keys, `after` is allowed and `before` is denied. In
 /// doubt it returns true.
 pub fn allows_more(before: &Case<'_>, after: &Case<'_>) -> bool {
-    if !is_possibly_allowed(after) || is_always_allowed(before) {
-        return false;
-    }
-    if !is_possibly_allowed(before) || before.boundary.is_some() && after.boundary.is_none() {
-        return true;
-    }
-    // The result depends on conditions. Assume that a caller can satisfy any new condition.
-    let [old_allows, old_denies] = [Effect::Allow, Effect::Deny].map(|one| terms(before, one));
-    let [new_allows, new_denies] = [Effect::Allow, Effect::Deny].map(|one| terms(after, one));
-    let is_new = |new: &Term<'_>| {
-        let is_first_limit = new.policy_type == PolicyType::Boundary && before.boundary.is_none();
-        !is_first_limit
-            && !old_allows.iter().any(|old| {
-                old.policy_type == new.policy_type && old.word >= new.word && old.includes(new)
-            })
-    };
-    let is_lifted = |old: &Term<'_>| !new_denies.iter().any(|new| new.includes(old));
-    new_allows.iter().any(is_new) || old_denies.iter().any(is_lifted)
+    is_possibly_allowed(after)
+        && !is_always_allowed(before)
+        && (!is_possibly_allowed(before)
+            || OpenConditions::of(after).allow_more_than(&OpenConditions::of(before)))
 }
 
-impl Term<'_> {
-    /// Returns whether all conditions of this statement are also conditions of `other`, so that it
-    /// matches whenever `other` does.
-    fn includes(&self, other: &Term<'_>) -> bool {
+impl OpenConditions {
+    /// Returns the conditions of `case`, which must be allowed for some values of their keys.
+    pub fn of(case: &Case<'_>) -> Self {
+        Self {
+            has_boundary: case.boundary.is_some(),
+            allows: terms(case, Effect::Allow),
+            denies: terms(case, Effect::Deny),
+        }
+    }
+
+    /// Returns false only if `other` allows every request that these conditions allow.
+    pub fn allow_more_than(&self, other: &Self) -> bool {
+        let is_new = |new: &Term| {
+            let is_first_limit = new.policy_type == PolicyType::Boundary && !other.has_boundary;
+            !is_first_limit
+                && !other.allows.iter().any(|old| {
+                    old.policy_type == new.policy_type && old.word >= new.word && old.includes(new)
+                })
+        };
+        let is_lifted = |old: &Term| !self.denies.iter().any(|new| new.includes(old));
+        other.has_boundary && !self.has_boundary
+            || self.allows.iter().any(is_new)
+            || other.denies.iter().any(is_lifted)
+    }
+}
+
+impl Term {
+    /// Returns whether the conditions of `other` imply those of this statement, so that it matches
+    /// whenever `other` does.
+    fn includes(&self, other: &Self) -> bool {
         let mut clauses = self.clauses.iter();
-        clauses.all(|clause| other.clauses.contains(clause))
+        clauses.all(|weak| other.clauses.iter().any(|strong| strong.implies(weak)))
     }
 }
 
-fn terms<'c>(case: &Case<'c>, effect: Effect) -> Vec<Term<'c>> {
+fn terms<'c>(case: &Case<'c>, effect: Effect) -> Vec<Term> {
     let mut question = PolicyRequest::of(case);
     question.favoured = Some(effect);
     let (resource, boundary) = (case.resource_policy.policy(), case.own_boundary());
@@ -61,7 +81,7 @@ fn terms<'c>(case: &Case<'c>, effect: Effect) -> Vec<Term<'c>> {
     let mut terms = Vec::new();
     for (policy_type, policies) in types {
         for policy in policies {
-            let found = policy.matching_clauses(effect, &question).into_iter();
+            let found = policy.open_clauses(effect, &question).into_iter();
             terms.extend(found.map(|(word, clauses)| Term {
                 policy_type,
                 word,

@@ -254,14 +254,17 @@ impl CompiledPolicy {
     }
 
     /// For each matching statement with `effect`, returns how directly it names the caller, and its
-    /// conditions.
-    pub(crate) fn matching_clauses<'q>(
+    /// conditions on undetermined keys.
+    pub(crate) fn open_clauses<'q>(
         &'q self,
         effect: Effect,
         question: &PolicyRequest<'q>,
-    ) -> Vec<(Word, &'q [Clause])> {
+    ) -> Vec<(Word, Vec<Clause>)> {
         let matching = self.of(effect).filter_map(|(_, statement)| {
-            Some((statement.matches(question).ok()??, &*statement.clauses))
+            let word = statement.matches(question).ok()??;
+            let clauses = statement.clauses.iter();
+            let open = clauses.filter(|&one| one.holds(effect, &question.context_cache).is_err());
+            Some((word, open.cloned().collect()))
         });
         matching.collect()
     }

@@ -38,7 +38,7 @@ pub use applicable::{Applicable, applicable, unmet};
 pub use arn::{Arn, ArnParts, InvalidArn};
 pub use aws_service::is_aws_service;
 pub use case::{Caller, CallerKind, Case, GrantMatch, Resource, ResourcePolicy, Word};
-pub use comparison::allows_more;
+pub use comparison::{OpenConditions, allows_more};
 pub use compiled::CompiledPolicy;
 pub use compiled::collections::Coverage;
 pub use compiled::excerpt::{Classifier, Excerpt, Signature, StatementPool};

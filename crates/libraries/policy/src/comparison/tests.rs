@@ -94,3 +94,38 @@ fn every_change_that_allows_another_request_is_found_and_no_repetition() {
         }
     }
 }
+
+#[test]
+fn a_narrower_condition_allows_nothing_more() {
+    let under = |(operator, values): (&str, &[&str])| {
+        let condition = json!({operator: {"aws:UserAgent": values}});
+        let statement =
+            json!({"Effect": "Allow", "Action": "iam:*", "Resource": "*", "Condition": condition});
+        let text = json!({"Statement": [statement]}).to_string();
+        CompiledPolicy::new(&Policy::parse(&text, Grammar::Identity).unwrap())
+    };
+    let is_more = |before, after| {
+        with_case(&under(before), &Unknown, |before| {
+            with_case(&under(after), &Unknown, |after| allows_more(before, after))
+        })
+    };
+    let cases: [[(&str, &[&str]); 2]; 7] = [
+        [("StringEquals", &["a"]), ("StringEquals", &["b", "a"])],
+        [("StringEquals", &["shop:a"]), ("StringLike", &["shop:*"])],
+        [("StringLike", &["shop:?"]), ("StringLike", &["shop:*"])],
+        [("StringEquals", &["a*"]), ("StringLike", &["a*"])],
+        [
+            ("StringNotEquals", &["a", "b"]),
+            ("StringNotEquals", &["a"]),
+        ],
+        [("NumericLessThan", &["1"]), ("NumericLessThan", &["2"])],
+        [
+            ("IpAddress", &["192.0.2.0/24"]),
+            ("IpAddress", &["198.51.100.0/24", "192.0.2.0/24"]),
+        ],
+    ];
+    for [narrow, wide] in cases {
+        assert!(is_more(narrow, wide), "{narrow:?} to {wide:?}");
+        assert!(!is_more(wide, narrow), "{wide:?} to {narrow:?}");
+    }
+}
