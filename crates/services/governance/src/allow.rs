@@ -29,6 +29,7 @@ mod probe;
 mod relatives;
 pub(crate) mod removal;
 mod rights;
+mod served;
 pub(crate) mod sessions;
 mod sharing;
 mod succession;

@@ -152,6 +152,7 @@ structure! {
         reason: Text = "Reason", required;
         permissions: HeldPermissionList = "Permissions";
         role: Text = "Role";
+        is_indirect: Switch = "Indirect";
     }
 }
 

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use strongroom_aws::strongroom::{
     AssetType, EffectiveAccess, EffectiveAccessList, HeldPermission, HeldPermissionList,
     HolderType, ListEffectiveAccessRequest, ListEffectiveAccessResponse, Marker, PermissionLevel,
-    Switch, TextList,
+    Switch, TextList, kind_and_name,
 };
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
-use strongroom_core::failure::Failure;
+use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::harm::enumerate;
 use strongroom_core::storage::scan;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::matches_pattern;
@@ -21,12 +22,14 @@ use super::owner::{self, Owner};
 use super::policy::covers;
 use super::probe::Actor;
 use super::rights::{RIGHTS, Right, list_action};
+use super::served::{DECRYPT, Served};
 use super::sessions::remaining::{self, About};
 use super::{auditor, invalid, is_on, outsiders, relatives, trust};
 use crate::access::directory::Directory;
 use crate::access::evaluator::{Evaluator, Sight};
 use crate::access::level::Level;
 use crate::access::subject::label_of;
+use crate::explain::Resource;
 use crate::paging::Position;
 use crate::permissions::{SIMULATE, may_evaluate, may_in_account};
 use crate::question::text_list;
@@ -252,6 +255,10 @@ impl Page<'_> {
         })
         .await?;
         let mut roles = BTreeSet::new();
+        let mut served = match listed.records.is_empty() {
+            true => Vec::new(),
+            false => self.served(scope).await?,
+        };
         for holder in &listed.records {
             let known = self.rows.len();
             if !holder.is_visible(iam)? {
@@ -263,6 +270,7 @@ impl Page<'_> {
             };
             self.add(&actor, &scope.assets).await?;
             self.add(&actor, &actor.future_parts(scope)?).await?;
+            self.add_indirect(&actor, &mut served, known).await?;
             if self.rows.len() > known && holder.kind() == HolderType::Role {
                 roles.insert(holder.entity().id.clone());
                 self.add_assumers(&actor.subject.name, known).await?;
@@ -418,7 +426,80 @@ impl Page<'_> {
             reason: format!("blocked now: {cause}").into(),
             permissions: Some(HeldPermissionList(vec![source])),
             role: None,
+            is_indirect: None,
         });
+        Ok(())
+    }
+
+    /// Reads the secrets and parameters that each key of `scope` can serve.
+    async fn served<'s>(&mut self, scope: &'s Scope) -> Result<Vec<(&'s Asset, Served)>, Failure> {
+        let mut all = Vec::new();
+        for asset in &scope.assets {
+            let Resource::Key(key, _) = &asset.resource else {
+                continue;
+            };
+            if !asset.supports(DECRYPT) {
+                continue;
+            }
+            match skip_damage(Served::read(&self.evaluator, key, self.is_auditor).await)? {
+                Some(served) => all.push((asset, served)),
+                None => _ = self.notes.insert(format!(
+                    "The list omits the readers of the secrets and parameters under {}, because a record is damaged.",
+                    asset.name
+                )),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Adds a row for each key with which `actor` decrypts only by reading a secret or parameter.
+    /// The rows from `first` on are those of `actor`.
+    async fn add_indirect(
+        &mut self,
+        actor: &Actor<'_>,
+        keys: &mut [(&Asset, Served)],
+        first: usize,
+    ) -> Result<(), Failure> {
+        for (key, served) in keys {
+            let decrypts = |row: &EffectiveAccess| {
+                row.arn.as_str() == key.resource.arn()
+                    && row
+                        .actions
+                        .0
+                        .iter()
+                        .any(|action| action.as_str() == DECRYPT)
+            };
+            if self.rows.iter().skip(first).any(decrypts) {
+                continue;
+            }
+            let mut names = BTreeSet::new();
+            for arn in served.read_by(&mut self.evaluator, &actor.subject).await? {
+                let Some((kind, name)) = kind_and_name(&arn) else {
+                    continue;
+                };
+                let may_name = match self.iam.owned {
+                    Some(_) => self.iam.may_show(&arn),
+                    None => assets::may_list(self.iam.call, kind)?,
+                };
+                names.insert(match may_name {
+                    true => format!("{} {name}", kind.as_str()),
+                    false => format!("a {}", kind.as_str()),
+                });
+            }
+            self.rows.extend(names.first().map(|_| EffectiveAccess {
+                principal: actor.label.as_str().into(),
+                principal_id: actor.caller.unique_id().into(),
+                kind: key.kind,
+                name: key.name.as_str().into(),
+                arn: key.resource.arn().into(),
+                level: PermissionLevel::DecryptOnly,
+                actions: text_list([DECRYPT]),
+                reason: format!("by reading {}", enumerate(&names)).into(),
+                permissions: None,
+                role: None,
+                is_indirect: Some(Switch(true)),
+            }));
+        }
         Ok(())
     }
 
@@ -502,6 +583,7 @@ impl<'p> Part<'p> {
             reason: reason.into(),
             permissions: (!sources.is_empty()).then_some(HeldPermissionList(sources)),
             role: None,
+            is_indirect: None,
         })
     }
 }

@@ -240,7 +240,8 @@ impl Report {
             .into_iter()
             .flatten()
             .filter(|row| row.access.role.is_none())
-            .find(|row| used.through.is_none() && row.access.actions.0.contains(&used.action))
+            .filter(|row| row.access.is_indirect.is_some() == used.through.is_some())
+            .find(|row| row.access.actions.0.contains(&used.action))
         {
             row.last_use = row.last_use.max(Some(time));
         } else if self.arns.contains(&resource)
