@@ -11,7 +11,7 @@ use strongroom_store::Table;
 use crate::access::needs::Needs;
 use crate::dependents;
 use crate::failure::Failure;
-use crate::harm::{Declaration, Events};
+use crate::harm::{Declaration, Events, VERDICTS};
 use crate::held_work::HeldWork;
 use crate::operation::{Op, Service};
 use crate::protection::guard::Guard;
@@ -308,7 +308,11 @@ impl Catalog {
             let rows = definition.rows();
             let rows = rows.map(|row| (row.op.name, row.harms.unwrap_or_default()));
             for (operation, declarations) in rows.chain(definition.events.iter().copied()) {
-                all.extend(declarations.iter().map(|declaration| Declared {
+                let events = declarations.iter().flat_map(|one| match one.is_judged {
+                    true => VERDICTS.as_slice(),
+                    false => std::slice::from_ref(one),
+                });
+                all.extend(events.map(|declaration| Declared {
                     service: definition.service.name,
                     operation,
                     declaration,

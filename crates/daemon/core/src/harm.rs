@@ -6,8 +6,9 @@
 
 pub mod exposure;
 pub mod lockout;
+pub mod pending;
 pub mod reach;
-mod statements;
+pub mod statements;
 mod subject;
 
 use crate::catalog::Task;
@@ -27,6 +28,21 @@ pub const VALUE_READ: Declaration = Declaration::without_harm("value_read", |_| 
     Some(Description::new("A secret or parameter was read.", None))
 })
 .on_request();
+
+/// The events of an operation that is [judged](Declaration::judged) by its outcome. A change can do
+/// both harms, and a webhook receives one event for it, so each also describes the other.
+pub(crate) static VERDICTS: [Declaration; 2] = [
+    Declaration::named(exposure::OPENED, Harm::Reachable, |subject| {
+        let verdict = subject.verdict?;
+        Description::of_verdict(verdict, verdict.opening.as_ref(), verdict.loss.as_ref())
+    })
+    .after_commit(),
+    Declaration::new(Harm::Unusable, |subject| {
+        let verdict = subject.verdict?;
+        Description::of_verdict(verdict, verdict.loss.as_ref(), verdict.opening.as_ref())
+    })
+    .after_commit(),
+];
 
 /// The three kinds of harm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +77,8 @@ pub struct Declaration {
     /// INVARIANT: if several declarations of an operation have a search, it is the same function,
     /// because only one search runs for each call.
     pub search: Option<Search>,
+    /// Whether it depends on a judgement that follows the commit.
+    pub is_judged: bool,
     includes_failures: bool,
     describe: Describe,
 }
@@ -110,6 +128,7 @@ impl Declaration {
             harm: None,
             urgency: Urgency::Immediate,
             search: None,
+            is_judged: false,
             includes_failures: false,
             describe,
         }
@@ -121,6 +140,13 @@ impl Declaration {
             urgency: Urgency::Routine,
             ..Self::named(ROUTINE, harm, describe)
         }
+    }
+
+    /// Declares that a call can change who may use a key, secret or parameter. It is then judged by
+    /// its outcome, and may cause `resource_opened` or `unusable`. `reversal` returns a
+    /// [`Description::undoing`], or `None` if this call cannot have such an effect.
+    pub const fn judged(reversal: Describe) -> Self {
+        Self::new(Harm::Reachable, reversal).after_commit()
     }
 
     /// Makes the declaration apply to failed calls too.
@@ -138,6 +164,11 @@ impl Declaration {
     /// Makes `search` run before the call is described.
     pub const fn after(mut self, search: Search) -> Self {
         self.search = Some(search);
+        self
+    }
+
+    const fn after_commit(mut self) -> Self {
+        self.is_judged = true;
         self
     }
 

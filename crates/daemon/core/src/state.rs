@@ -97,14 +97,14 @@ impl State {
         }
     }
 
-    /// Creates the state after a reset of a development server, which deletes the data of all
-    /// accounts. `store` holds the records that remain. Domain time continues.
-    pub(crate) fn reset(&self, store: SealedStore) -> Self {
+    /// Creates the same state over other records, such as those that remain after a reset of a
+    /// development server. Domain time continues.
+    pub(crate) fn with_records(&self, records: Repository) -> Self {
         Self {
             env: self.env.clone(),
             accounts: self.accounts,
             services: Arc::clone(&self.services),
-            records: Repository::new(store, &self.metrics),
+            records,
             local: OnceLock::new(),
             key_process: self.key_process.clone(),
             metrics: Arc::clone(&self.metrics),

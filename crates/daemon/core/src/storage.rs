@@ -7,6 +7,7 @@ pub mod following;
 pub mod journal;
 pub mod key;
 pub mod managed_keys;
+pub mod overlay;
 pub mod propagation;
 pub mod records;
 pub mod replicas;

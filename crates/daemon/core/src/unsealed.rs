@@ -30,6 +30,7 @@ use crate::state::{AccountRule, State, hold};
 use crate::storage::following::ServingOptions;
 use crate::storage::journal::Journal;
 use crate::storage::records::Strictness;
+use crate::storage::repository::Repository;
 use crate::storage::timers::Timers;
 use crate::storage_priority::StoragePriority;
 use crate::threads::extensions::Extensions;
@@ -50,7 +51,7 @@ mod webhooks;
 
 use deletion_grace::DeletionGrace;
 pub use hooks::{FaultSubject, Hooks, SeenAlias};
-pub use watcher::{AuditWatcher, Flush};
+pub use watcher::{AuditWatcher, Flush, Verdict};
 pub use webhooks::DeliveryError;
 pub use webhooks::{
     BodyTemplate, END_REPETITION_TIME, Heartbeat, Mailer, Notification, REPETITION_INTERVAL,
@@ -228,6 +229,21 @@ impl Core {
         }
         Timers::load(&state.records);
         state.check_hold_marker(audit.folder().with_file_name(hold::MARKER_FILE));
+        Self::assemble(catalog, state, settings, audit)
+    }
+
+    /// Returns a server that reads the `records` of a snapshot, for evaluating past policies.
+    pub(crate) fn reading(&self, records: Repository) -> Self {
+        let (state, audit) = (self.state.with_records(records), Arc::clone(&self.audit));
+        Self::assemble(self.catalog, state, self.settings.clone(), audit)
+    }
+
+    fn assemble(
+        catalog: &'static Catalog,
+        state: State,
+        settings: Settings,
+        audit: Arc<AuditLog>,
+    ) -> Self {
         let grace_file = audit.folder().with_file_name(deletion_grace::FILE);
         Self {
             settings,
@@ -252,7 +268,8 @@ impl Core {
     /// Calls in progress keep using `self`, but can no longer commit.
     pub async fn reset(&self, store: SealedStore) -> Result<Self, Failure> {
         self.records.clear().await?;
-        let state = self.state.reset(store);
+        let records = Repository::new(store, &self.metrics);
+        let state = self.state.with_records(records);
         let next = Self::from_state(
             self.catalog,
             state,

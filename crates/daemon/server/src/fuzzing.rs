@@ -146,4 +146,5 @@ const RECORD_LISTS: &[&[(&str, Reencode)]] = &[
     strongroom_core::dependents::succession::ALL,
     strongroom_service_governance::records::ALL,
     strongroom_service_vault::revocation::ALL,
+    strongroom_core::harm::pending::ALL,
 ];

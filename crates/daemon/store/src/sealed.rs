@@ -452,8 +452,8 @@ impl Transaction {
 pub struct SealedStore {
     engine: Arc<dyn Engine>,
     random: Arc<dyn Random>,
-    seal: HmacSha256,
-    name: HmacSha256,
+    seal: Arc<HmacSha256>,
+    name: Arc<HmacSha256>,
 }
 
 impl SealedStore {
@@ -463,8 +463,24 @@ impl SealedStore {
         Self {
             engine,
             random,
-            seal: HmacSha256::new(keys.seal.expose()),
-            name: HmacSha256::new(keys.name.expose()),
+            seal: Arc::new(HmacSha256::new(keys.seal.expose())),
+            name: Arc::new(HmacSha256::new(keys.name.expose())),
+        }
+    }
+
+    /// Returns the engine, whose keys and values are sealed.
+    pub fn engine(&self) -> &Arc<dyn Engine> {
+        &self.engine
+    }
+
+    /// Returns a store with the same keys on another engine.
+    #[must_use]
+    pub fn with_engine(&self, engine: Arc<dyn Engine>) -> Self {
+        Self {
+            engine,
+            random: Arc::clone(&self.random),
+            seal: Arc::clone(&self.seal),
+            name: Arc::clone(&self.name),
         }
     }
 

@@ -7,6 +7,7 @@ mod former_keys;
 mod gap;
 mod hsm_gaps;
 mod iam_changes;
+mod recent_uses;
 mod sessions;
 mod starts;
 
@@ -45,6 +46,7 @@ pub use former_keys::{FormerKeys, HistoryGap, former_keys};
 pub use gap::{Gap, SESSION_MAX, Scope};
 pub use hsm_gaps::HsmGaps;
 pub use iam_changes::{IamChange, IamChanges, iam_changes};
+pub use recent_uses::{RecentUses, recent_uses};
 pub use sessions::{Sessions, sessions_of};
 pub use starts::{Start, Starter, Starts, starts};
 

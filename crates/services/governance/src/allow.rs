@@ -28,7 +28,7 @@ mod policy;
 mod probe;
 mod relatives;
 pub(crate) mod removal;
-mod rights;
+pub(crate) mod rights;
 mod served;
 pub(crate) mod sessions;
 mod sharing;

@@ -20,6 +20,7 @@ use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_disks::dependents as disks;
 use strongroom_service_kms::protection::{ProtectKey, UnprotectKey};
 use strongroom_service_notifications as notifications;
+use strongroom_service_ssm::harms::KEY_JUDGED;
 use strongroom_service_ssm::re_encryption::ReEncryptParameter;
 
 mod access;
@@ -41,6 +42,7 @@ mod list_hsm_keys;
 mod list_identity_providers;
 mod list_key_dependents;
 mod needed_keys;
+mod outcome;
 mod paging;
 mod permissions;
 mod protection;
@@ -73,6 +75,7 @@ pub static DEFINITION: Definition = Definition {
         Job::new("ended approval requests", Schedule::Minute, |core| {
             Box::pin(strongroom_core::protection::requests::delete_ended(core))
         }),
+        Job::routine::<outcome::Judge>(outcome::JOB),
         notifications::DELIVERY,
         notifications::FINAL_FLUSH,
     ],
@@ -80,6 +83,7 @@ pub static DEFINITION: Definition = Definition {
     dependents: &[disks::DISKS, disks::BINDINGS, clients::CLIENTS],
     store_tables: &[
         notifications::records::EVENTS,
+        harm::pending::PENDING_CHANGES,
         SUCCESSIONS,
         PROTECTIONS,
         APPROVERS,
@@ -159,7 +163,7 @@ table! {
     "ListUnusedAccess" json::<allow::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
     "ProtectCluster" json::<ProtectCluster>, Named("the cluster") ["cloudhsm:ModifyCluster"], Mutation => [];
     "ProtectKey" json::<ProtectKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [];
-    "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [harm::ROUTINE_REACH];
+    "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [KEY_JUDGED, harm::ROUTINE_REACH];
     "RemoveGroupMember" json::<allow::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
     "RemovePrincipal" json::<allow::removal::RemovePrincipal>, Named("the account; or else the user, group or role") ["strongroom:RemovePrincipal", "iam:DeleteUser", "iam:DeleteGroup", "iam:DeleteRole"], Mutation => [harms::TAKEN];

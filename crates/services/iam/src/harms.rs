@@ -2,13 +2,13 @@
 
 mod administrators;
 mod permissions;
-mod trusts;
+pub mod trusts;
 mod undo;
 
 use strongroom_core::catalog::Task;
 use strongroom_core::harm::Harm::{Reachable, Unusable};
 use strongroom_core::harm::reach::{Account, Unchecked};
-use strongroom_core::harm::{Declaration, Description, Subject, exposure};
+use strongroom_core::harm::{Declaration, Description, Subject};
 use strongroom_core::storage::records::EntityKind;
 use strongroom_core::storage::repository::EntityName;
 
@@ -20,20 +20,12 @@ pub(crate) const PROMOTED: Declaration =
         subject.found.cloned()
     })
     .after(permissions::promotion);
-pub(crate) const BOUNDARY_REMOVED: Declaration =
-    Declaration::new(Reachable, permissions::lost_boundary);
+/// A deletion or a renaming gives and takes no access. It is judged all the same, because the
+/// judgement of an earlier change needs the records that it removes.
+pub(crate) const JUDGED: Declaration =
+    Declaration::judged(|subject| Some(Description::undoing(undo::of_change(subject))));
 pub(crate) const CREDENTIAL_ADDED: Declaration =
     Declaration::new(Reachable, |subject| subject.found.cloned()).after(credential);
-pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
-    Some(
-        Description::new(
-            exposure::by_policy(subject, stored_trust(subject).as_deref())?,
-            undo::former_trust(subject),
-        )
-        .and(subject.found.cloned()),
-    )
-})
-.after(permissions::promotion);
 pub(crate) const PROVIDER_TRUSTED: Declaration = Declaration::new(Reachable, trusted_provider);
 pub(crate) const PROVIDER_REMOVED: Declaration = Declaration::new(Unusable, removed_provider);
 
@@ -50,20 +42,6 @@ fn credential<'s>(subject: &'s Subject<'s>) -> Task<'s, Option<Description>> {
             Some(Description::new(sentence, None))
         })
     })
-}
-
-fn stored_trust(subject: &Subject<'_>) -> Option<String> {
-    let entity = EntityName::new(subject.record.account, subject.parameter("roleName")?);
-    Some(
-        subject
-            .core?
-            .records
-            .role(&entity)
-            .ok()??
-            .record
-            .trust
-            .clone(),
-    )
 }
 
 async fn new_credential(

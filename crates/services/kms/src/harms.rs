@@ -8,11 +8,12 @@ use strongroom_base::command::{Command, quoted};
 use strongroom_core::access::authorize::documents::key_policy_document;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{
-    Declaration, Description, Events, Subject, exposure, inline_policy, lockout, reach,
+    Declaration, Description, Events, Subject, exposure, inline_policy, reach,
 };
-use strongroom_core::storage::records::KeyState;
+use strongroom_core::storage::records::{KeyRecord, KeyState};
 use strongroom_core::storage::repository::AliasName;
 use strongroom_policy::{CompiledPolicy, GrantMatch, Policy, ResourcePolicy, Word};
+use strongroom_store::Table;
 
 use crate::transit::Settings;
 
@@ -25,21 +26,12 @@ pub(crate) const STORE_CHANGED: Declaration =
     Declaration::named("key_store_changed", Unusable, changed_key_store);
 pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
-pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
-    // A policy can both lock out the key's administrators and open the key to others. A
-    // notification rule may match the lockout first. So if `OPENED` applies too, use its
-    // description, which mentions both harms.
-    let locking = locking_policy(subject)?;
-    OPENED.describe(subject).or(Some(locking))
-});
-pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
-    let sentence = exposure::by_policy(subject, former_document(subject).as_deref())?;
-    Some(with_undo(subject, sentence).and(locking_policy(subject)))
-});
-pub(crate) const CREATED_OPEN: Declaration =
-    Declaration::named(exposure::OPENED, Reachable, open_new_key);
-pub(crate) const GRANTED: Declaration = Declaration::named(exposure::OPENED, Reachable, open_grant);
-pub(crate) const GRANTED_WITHIN: Declaration = Declaration::routine(Reachable, |subject| {
+pub(crate) const POLICY_JUDGED: Declaration = Declaration::judged(former_policy);
+pub(crate) const CREATION_JUDGED: Declaration = Declaration::judged(disabled_new_key);
+pub(crate) const GRANT_JUDGED: Declaration = Declaration::judged(revoked_grant);
+pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
+pub(crate) const ALIAS_JUDGED: Declaration = Declaration::judged(former_alias);
+pub(crate) const GRANTED: Declaration = Declaration::routine(Reachable, |subject| {
     let grantee = subject.parameter("granteePrincipal");
     let grantee = grantee.or_else(|| subject.parameter("granteeServicePrincipal"))?;
     let operations = Subject::texts(subject.value("operations")).join(", ");
@@ -190,40 +182,54 @@ fn retired_versions(subject: &Subject<'_>) -> Option<Description> {
     })
 }
 
-fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
-    let label = format!("the key {}", key_name(subject));
-    let sentence = lockout::sentence(
-        subject,
-        &label,
-        subject.owner(),
-        Some(&former_document(subject)?),
-    )?;
-    Some(with_undo(subject, sentence))
+fn former_alias(subject: &Subject<'_>) -> Option<Description> {
+    let name = ("alias-name", subject.parameter("aliasName")?);
+    match subject.operation() {
+        "CreateAlias" => Some(Description::undoing(
+            subject.aws("kms delete-alias", &[name]),
+        )),
+        _ => changed_alias(subject),
+    }
 }
 
-/// Adds the command that restores the former policy. If the caller bypassed the lockout check,
+fn former_tags(subject: &Subject<'_>) -> Option<Description> {
+    let old = subject.former_key()?;
+    let new: KeyRecord = subject.changes?.first_written(Table::Keys)?;
+    let undo = subject.former_tags(
+        [&old.record.tags, &new.tags],
+        ["kms untag-resource", "kms tag-resource"],
+        &[("key-id", subject.arn())],
+        ["TagKey", "TagValue"],
+    )?;
+    Some(Description::undoing(undo))
+}
+
+/// Returns the command that restores the former policy. If the caller bypassed the lockout check,
 /// nobody may be left who can run that command. The description then advises how an operator can
 /// replace the policy, and omits the command if nobody can run it.
-fn with_undo(subject: &Subject<'_>, sentence: String) -> Description {
-    let former = former_document(subject).and_then(|document| inline_policy(&document));
+fn former_policy(subject: &Subject<'_>) -> Option<Description> {
+    let (core, key) = (subject.core?, subject.former_key());
+    let document = key.and_then(|key| key_policy_document(core, &key).ok());
+    let former = document.and_then(|document| inline_policy(&document));
     let undo = former.map(|policy| {
         subject.aws(
             "kms put-key-policy",
             &[("key-id", subject.arn()), ("policy", &policy)],
         )
     });
-    match subject.value("bypassPolicyLockoutSafetyCheck") == Some(&Value::Bool(true)) {
-        false => Description::new(sentence, undo),
+    let is_bypassed = subject.value("bypassPolicyLockoutSafetyCheck") == Some(&Value::Bool(true));
+    Some(match is_bypassed {
+        false => Description::undoing(undo),
         true => {
             let has_undo =
                 exposure::new_policy(subject).is_some_and(|new| is_manageable(subject, &new));
             let next_step = "if nobody may change the policy, an operator of the server must replace it; see `strongroom account recover-key --help`";
             Description {
-                undo: undo.filter(|_| has_undo),
-                ..Description::advising(sentence, next_step.to_owned())
+                next_step: Some(next_step.to_owned()),
+                ..Description::undoing(undo.filter(|_| has_undo))
             }
         }
-    }
+    })
 }
 
 /// Returns false if no statement allows PutKeyPolicy, or if a statement denies it to every
@@ -250,21 +256,10 @@ fn is_manageable(subject: &Subject<'_>, policy: &Policy) -> bool {
     compiled.could_allow(ACTION) && account.any_user().could(&request)
 }
 
-fn former_document(subject: &Subject<'_>) -> Option<String> {
-    // If the caller is in another account, that account also receives the event. It must not see
-    // the owner's policy, so the policy is returned only for the audit record of the owner's
-    // account.
-    let key = subject
-        .former_key()
-        .filter(|key| key.name.account == subject.record.account)?;
-    key_policy_document(subject.core?, &key).ok()
-}
-
-/// Describes a new key whose policy opens it to others. There is no former policy to restore, so
-/// the undo disables the key.
-fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
+/// Only a new key with a policy of its own can be open to others. There is no former policy to
+/// restore, so the undo disables the key.
+fn disabled_new_key(subject: &Subject<'_>) -> Option<Description> {
     subject.value("policy")?;
-    let sentence = exposure::by_policy(subject, None)?;
     let undo = match subject.parameter("replicaRegion") {
         None => Some(subject.aws("kms disable-key", &[("key-id", subject.arn())])),
         Some(region) => {
@@ -274,21 +269,17 @@ fn open_new_key(subject: &Subject<'_>) -> Option<Description> {
             arn.map(|arn| disable.option("key-id", arn).to_string())
         }
     };
-    Some(Description::new(sentence, undo))
+    Some(Description::undoing(undo))
 }
 
-fn open_grant(subject: &Subject<'_>) -> Option<Description> {
-    // `core` is `None` if the call commits nothing. That happens when a repeated request returns
-    // the existing grant, which an undo must not revoke.
-    subject.core?;
-    let sentence = exposure::by_grant(subject, subject.parameter("granteePrincipal")?)?;
+fn revoked_grant(subject: &Subject<'_>) -> Option<Description> {
     let undo = subject.response("grantId").map(|id| {
         subject.aws(
             "kms revoke-grant",
             &[("key-id", subject.arn()), ("grant-id", id)],
         )
     });
-    Some(Description::new(sentence, undo))
+    Some(Description::undoing(undo))
 }
 
 /// Returns an alias of the key, or else its ID.

@@ -8,6 +8,7 @@ use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_core::storage::replicas;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
+use strongroom_store::Table;
 
 pub(crate) const NEEDS: Needs = Needs {
     relatives,
@@ -15,6 +16,13 @@ pub(crate) const NEEDS: Needs = Needs {
         let keys = records.list_keys(account, region, after, limit)?;
         Ok(keys.filter_map(|key| key.managed_for.is_none().then(|| KeyName::of(&key).arn())))
     },
+    tables: &[
+        Table::Aliases,
+        Table::Grants,
+        Table::KeyAliases,
+        Table::Keys,
+        Table::Policies,
+    ],
     reads: &[
         "kms:ListAliases",
         "kms:DescribeKey",

@@ -207,15 +207,12 @@ impl Rule {
             let start = name.and_then(|name| name.get(..folder.len()));
             start.is_some_and(|start| start.eq_ignore_ascii_case(folder))
         };
-        WITH_FOLDERS.contains(&record.service.as_str())
-            && (record
-                .resources
-                .iter()
-                .any(|resource| is_inside(&resource.arn))
-                || event
-                    .named_resources()
-                    .iter()
-                    .any(|named| is_inside(&named.name)))
+        let is_named = || {
+            let mut named = event.named_resources().into_iter();
+            WITH_FOLDERS.contains(&record.service.as_str()) && named.any(|one| is_inside(&one.name))
+        };
+        let mut resources = record.resources.iter();
+        resources.any(|resource| is_inside(&resource.arn)) || is_named()
     }
 
     pub(crate) fn name(&self) -> &'static str {

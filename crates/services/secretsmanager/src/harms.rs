@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
-use strongroom_core::harm::{Declaration, Description, Subject, exposure, lockout};
+use strongroom_core::harm::{Declaration, Description, Subject, exposure};
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_policy::{CompiledPolicy, Effect, Grammar};
+use strongroom_store::Table;
 
+use crate::records::secrets::SecretRecord;
 use crate::repository::SecretRecords;
 use crate::secret::Secret;
 use crate::vault_settings::{MAX_VERSIONS_TAG, max_versions};
@@ -16,16 +18,10 @@ pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
 pub(crate) const REPLICAS_DELETED: Declaration = Declaration::new(Destroyed, deleted_replicas);
 pub(crate) const VERSIONS_LIMITED: Declaration = Declaration::new(Destroyed, lowered_limit);
 pub(crate) const VERSIONS_HIDDEN: Declaration = Declaration::new(Unusable, hidden_versions);
-pub(crate) const LOCKED: Declaration = Declaration::new(Unusable, |subject| {
-    // A rule for this harm can come first, and must not hide an opening.
-    let locking = locking_policy(subject)?;
-    OPENED.describe(subject).or(Some(locking))
-});
-pub(crate) const OPENED: Declaration = Declaration::named(exposure::OPENED, Reachable, |subject| {
-    let stored = former(subject).and_then(|former| former.record.policy.clone());
-    let sentence = exposure::by_policy(subject, stored.as_deref())?;
-    Some(Description::new(sentence, former_policy(subject)).and(locking_policy(subject)))
-});
+pub(crate) const POLICY_JUDGED: Declaration =
+    Declaration::judged(|subject| Some(Description::undoing(former_policy(subject))));
+pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
+pub(crate) const KEY_JUDGED: Declaration = Declaration::judged(former_key);
 pub(crate) const REPLICATED_OUTSIDE: Declaration = Declaration::new(Reachable, foreign_replica);
 
 /// Tell the DeleteSecret calls of the Vault port apart in an audit record.
@@ -120,16 +116,29 @@ fn lowered_limit(subject: &Subject<'_>) -> Option<Description> {
     })
 }
 
-fn locking_policy(subject: &Subject<'_>) -> Option<Description> {
-    let secret = former(subject)?;
-    let label = format!("the secret {}", secret.record.name);
-    let sentence = lockout::sentence(
-        subject,
-        &label,
-        secret.record.account,
-        secret.record.policy.as_deref(),
+fn former_tags(subject: &Subject<'_>) -> Option<Description> {
+    let old = former(subject)?;
+    let new: SecretRecord = subject.changes?.first_written(Table::Secrets)?;
+    let undo = subject.former_tags(
+        [&old.record.tags, &new.tags],
+        [
+            "secretsmanager untag-resource",
+            "secretsmanager tag-resource",
+        ],
+        &[("secret-id", &old.arn)],
+        ["Key", "Value"],
     )?;
-    Some(Description::new(sentence, former_policy(subject)))
+    Some(Description::undoing(undo))
+}
+
+fn former_key(subject: &Subject<'_>) -> Option<Description> {
+    subject.value("kmsKeyId")?;
+    let secret = former(subject)?;
+    // An empty name selects the AWS managed key.
+    let key = secret.record.kms_key_id.as_deref().unwrap_or_default();
+    let options = [("secret-id", secret.arn.as_str()), ("kms-key-id", key)];
+    let undo = subject.aws("secretsmanager update-secret", &options);
+    Some(Description::undoing(undo))
 }
 
 fn foreign_replica(subject: &Subject<'_>) -> Option<Description> {
@@ -148,9 +157,7 @@ fn foreign_replica(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn former_policy(subject: &Subject<'_>) -> Option<String> {
-    // The caller's account also receives the event, and may not see the owner's policy.
-    let secret =
-        former(subject).filter(|secret| secret.record.account == subject.record.account)?;
+    let secret = former(subject)?;
     let id = ("secret-id", secret.arn.as_str());
     Some(match &secret.record.policy {
         Some(stored) => subject.aws(

@@ -6,6 +6,7 @@ use strongroom_core::access::needs::{KeyNeed, Needs, Relation, Relative, Unrecor
 use strongroom_core::failure::Failure;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName};
+use strongroom_store::Table;
 
 use crate::dependents::{LIST_VERSIONS, version_keys};
 use crate::repository::SecretRecords;
@@ -32,6 +33,7 @@ pub(crate) const NEEDS: Needs = Needs {
             .list_secrets(place, after, limit)?
             .map(|secret| secret.arn()))
     },
+    tables: &[Table::Secrets],
     lists_policies: Some("secretsmanager:ListSecrets"),
     reads: &["secretsmanager:GetResourcePolicy", LIST_VERSIONS],
     fixed_keys: &[

@@ -4,6 +4,12 @@ use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Unusable};
 use strongroom_core::harm::{Declaration, Description, Subject};
 
+use crate::queries::{Found, PARAMETERS, parameter};
+use crate::records::ParameterRecord;
+
+/// Judges a call that gives the latest version of a parameter another key.
+pub const KEY_JUDGED: Declaration = Declaration::judged(former_key);
+pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
 pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
 pub(crate) const UNLABELLED: Declaration = Declaration::new(Unusable, removed_labels);
 
@@ -51,6 +57,37 @@ fn removed_labels(subject: &Subject<'_>) -> Option<Description> {
         ),
         command,
     ))
+}
+
+fn former_key(subject: &Subject<'_>) -> Option<Description> {
+    let (old, new) = replaced(subject)?;
+    let former = old.record.latest.key_arn();
+    (former != new.latest.key_arn()).then(|| Description {
+        next_step: Some(match former {
+            Some(key) => format!("put its value again with the former key, {key}"),
+            None => "let its readers decrypt with its key".to_owned(),
+        }),
+        ..Description::undoing(None)
+    })
+}
+
+fn former_tags(subject: &Subject<'_>) -> Option<Description> {
+    let (old, new) = replaced(subject)?;
+    let name = new.shown_name();
+    let undo = subject.former_tags(
+        [&old.record.tags, &new.tags],
+        ["ssm remove-tags-from-resource", "ssm add-tags-to-resource"],
+        &[("resource-type", "Parameter"), ("resource-id", &name)],
+        ["Key", "Value"],
+    )?;
+    Some(Description::undoing(undo))
+}
+
+/// Returns the parameter that the call replaces, and its new record.
+fn replaced(subject: &Subject<'_>) -> Option<(Found, ParameterRecord)> {
+    let new: ParameterRecord = subject.changes?.first_written(PARAMETERS)?;
+    let old = parameter(&subject.core?.records, &new.name).ok()??;
+    Some((old, new))
 }
 
 fn answered<'s>(subject: &'s Subject<'_>, member: &str) -> Vec<&'s str> {

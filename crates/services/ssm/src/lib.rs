@@ -8,7 +8,7 @@ mod dependents;
 pub mod encryption;
 mod filters;
 pub mod from_backup;
-mod harms;
+pub mod harms;
 pub mod hiding;
 pub mod index;
 mod labels;
@@ -83,7 +83,7 @@ const ONE: &str = "the parameter";
 const EACH: &str = "each parameter";
 
 table! {
-    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation => [harm::ROUTINE_REACH];
+    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
     "DeleteParameter" json::<deletion::DeleteParameter>, Named(ONE) ["ssm:DeleteParameter"], Mutation => [harms::DELETED];
     "DeleteParameters" json::<deletion::DeleteParameters>, Named(EACH) ["ssm:DeleteParameters"], Mutation, Noted => [harms::DELETED];
     "DescribeParameters" json::<listing::DescribeParameters>, Account ["ssm:DescribeParameters"], Read;
@@ -93,8 +93,8 @@ table! {
     "GetParametersByPath" json::<listing::GetParametersByPath>, Named("the path") ["ssm:GetParametersByPath"], Read => [harm::VALUE_READ];
     "LabelParameterVersion" json::<labels::LabelParameterVersion>, Named(ONE) ["ssm:LabelParameterVersion"], Mutation, Noted => [harm::ROUTINE_LOSS];
     "ListTagsForResource" json::<tags::ListTagsForResource>, Named(ONE) ["ssm:ListTagsForResource"], Read;
-    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted => [];
-    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation => [harm::ROUTINE_REACH];
+    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted => [harms::KEY_JUDGED];
+    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
     "UnlabelParameterVersion" json::<labels::UnlabelParameterVersion>, Named(ONE) ["ssm:UnlabelParameterVersion"], Mutation, Noted => [harms::UNLABELLED];
 }
 

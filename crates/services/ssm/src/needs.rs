@@ -27,6 +27,7 @@ pub(crate) const NEEDS: Needs = Needs {
         let listed = records.list::<ParameterRecord>(PARAMETERS, &leading, after, limit)?;
         Ok(listed.map(|parameter| parameter.name.arn()))
     },
+    tables: &[PARAMETERS],
     reads: &[LIST_TAGS],
     fixed_keys: &[
         ("aws:resourcetag/", LIST_TAGS),

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_store::Cursor;
+use strongroom_store::{Cursor, Table};
 
 use super::resolve::{self, Naming, Reference};
 use crate::failure::Failure;
@@ -34,6 +34,8 @@ pub struct Needs {
     pub relatives: fn(&Repository, arn: &str) -> Result<Vec<Relative>, Failure>,
     /// Lists the resources that an account manages in a Region.
     pub list: List,
+    /// The tables with the policies and properties that decide on access to its resources.
+    pub tables: &'static [Table],
     /// The action that lists the service's resources. It is set only if they have resource
     /// policies, which can let a principal call `actions` without an identity-based policy.
     pub lists_policies: Option<&'static str>,
@@ -115,6 +117,7 @@ impl Needs {
                 next: None,
             })
         },
+        tables: &[],
         lists_policies: None,
         reads: &[],
         fixed_keys: &[("aws:resourcetag/", "")],

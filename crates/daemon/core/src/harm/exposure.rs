@@ -1,12 +1,12 @@
-//! Finds the policies and grants that let another account, or everybody, do more with a resource.
-//! Those principals are called *outsiders* here. Their own policies are unknown, so this module can
+//! Finds the policies that let another account, or everybody, do more with a bucket or a backup of
+//! an HSM. Those principals are called *outsiders* here. This module compares statements, so it can
 //! report access that does not exist, but never misses any.
 
 use std::collections::BTreeSet;
 
 use strongroom_audit::Value;
 use strongroom_base::id::AccountId;
-use strongroom_policy::{Comparison, Condition, Effect, Grammar, Policy, Principal, public_trust};
+use strongroom_policy::{Comparison, Condition, Effect, Grammar, Policy, Principal, Statement};
 
 use super::statements::{may_share_action, principals, unmatched, with_effect};
 use super::subject::{Subject, enumerate};
@@ -27,8 +27,6 @@ const DOCUMENTS: [&str; 5] = [
 /// The condition keys that equal the caller's account.
 const ACCOUNT_KEYS: [&str; 2] = ["aws:PrincipalAccount", "kms:CallerAccount"];
 const EVERYBODY: &str = "everybody";
-/// The most grants that are read. A key with more is assumed to have a grant for an outsider.
-const GRANTS_READ_MAX: usize = 1000;
 
 /// Describes the outsiders to whom the call's policy allows more than the stored `former` one.
 pub fn by_policy(subject: &Subject<'_>, former: Option<&str>) -> Option<String> {
@@ -36,16 +34,18 @@ pub fn by_policy(subject: &Subject<'_>, former: Option<&str>) -> Option<String> 
         former.and_then(|text| shown(subject, text)),
         new_policy(subject)?,
     );
-    let mut outsiders = new_outsiders(subject.core, subject.owner(), former.as_ref(), &new);
-    outsiders.extend(freed_grantees(subject, former.as_ref(), &new));
-    sentence("A policy", &outsiders)
+    let outsiders = new_outsiders(subject.core, subject.owner(), former.as_ref(), &new);
+    outsiders.first()?;
+    let outsiders = enumerate(outsiders);
+    Some(format!("A policy opens a resource to {outsiders}."))
 }
 
-/// Describes `grantee`, who receives a grant, if it is an outsider.
-pub fn by_grant(subject: &Subject<'_>, grantee: &str) -> Option<String> {
-    let grantee = Principal::parse("AWS", grantee)?;
-    let outsider = outsider(subject.core, subject.owner(), &grantee);
-    sentence("A grant", &BTreeSet::from_iter(outsider))
+/// Returns whether `policy` lets the service principal `name` act for other accounts than `owner`.
+pub fn serves_other_accounts(policy: &Policy, owner: AccountId, name: &str) -> bool {
+    with_effect(Some(policy), Effect::Allow).any(|statement| {
+        let mut services = principals(statement).iter().filter_map(service);
+        services.any(|service| service == name) && !has_own_source(owner, statement)
+    })
 }
 
 /// Returns the resource or trust policy that the call saves.
@@ -80,14 +80,6 @@ pub(super) fn shown(subject: &Subject<'_>, text: &str) -> Option<Policy> {
     Some(shown.unwrap_or(policy))
 }
 
-fn sentence(means: &str, outsiders: &BTreeSet<String>) -> Option<String> {
-    outsiders.first()?;
-    Some(format!(
-        "{means} opens a resource to {}.",
-        enumerate(outsiders)
-    ))
-}
-
 /// Returns the outsiders who have a new Allow, or one that a Deny no longer limits.
 fn new_outsiders(
     core: Option<&Core>,
@@ -97,9 +89,7 @@ fn new_outsiders(
 ) -> BTreeSet<String> {
     let mut gains = unmatched(Effect::Allow, Some(new), former, owner);
     for (deny, mut freed) in unmatched(Effect::Deny, former, Some(new), owner) {
-        freed.retain(|one| {
-            is_provider(one) || service(one).is_some() || outsider(core, owner, one).is_some()
-        });
+        freed.retain(|one| service(one).is_some() || outsider(core, owner, one).is_some());
         let is_freed = |named: &&Principal| freed.iter().any(|one| may_overlap(one, named));
         for allow in with_effect(Some(new), Effect::Allow) {
             if may_share_action(deny, allow) {
@@ -110,16 +100,10 @@ fn new_outsiders(
     let mut outsiders = BTreeSet::new();
     for (statement, named) in gains {
         let conditions = &statement.conditions;
-        if named.iter().any(|one| is_provider(one)) && public_trust(new).is_some() {
-            outsiders.insert("every user of a shared identity provider".to_owned());
-        }
         if conditions.iter().any(|one| confines_to(owner, one)) {
             continue;
         }
-        // A service principal can act for other accounts, unless a condition limits
-        // `aws:SourceAccount` or `aws:SourceArn` to the owner. Trust policies, which have no
-        // Resource, are exempt: a service assumes a role only for a caller who may pass that role.
-        if statement.resources.is_some() && !conditions.iter().any(|one| has_source(owner, one)) {
+        if !has_own_source(owner, statement) {
             let services = named.iter().filter_map(|one| service(one));
             outsiders.extend(services.map(|name| format!("other accounts through {name}")));
         }
@@ -131,30 +115,6 @@ fn new_outsiders(
         }
     }
     outsiders
-}
-
-/// Returns the other accounts that hold a grant on the call's key, and to which a Deny of the
-/// former policy no longer applies.
-fn freed_grantees(subject: &Subject<'_>, former: Option<&Policy>, new: &Policy) -> Vec<String> {
-    let (core, owner) = (subject.core, subject.owner());
-    let lifted = unmatched(Effect::Deny, former, Some(new), owner);
-    let mut freed = Vec::from_iter(lifted.into_iter().flat_map(|(_, freed)| freed));
-    freed.retain(|one| outsider(core, owner, one).is_some());
-    let Some((core, key)) = freed.first().and(core).zip(subject.former_key()) else {
-        return Vec::new();
-    };
-    match core.records.list_grants(&key.name, None, GRANTS_READ_MAX) {
-        Ok(page) if page.next.is_none() => {
-            let is_freed = |account: &&AccountId| {
-                let mut accounts = freed.iter().map(|one| account_in(one));
-                **account != owner && accounts.any(|one| one.is_none_or(|one| one == **account))
-            };
-            let accounts = page.records.iter();
-            let accounts = accounts.filter_map(|grant| grant.terms.grantee.account());
-            Vec::from_iter(accounts.filter(is_freed).map(|id| format!("account {id}")))
-        }
-        _ => vec!["any other account that holds a grant".to_owned()],
-    }
 }
 
 /// Returns `false` only if no caller can match both principals.
@@ -172,10 +132,6 @@ fn account_in(principal: &Principal) -> Option<AccountId> {
     }
 }
 
-fn is_provider(principal: &Principal) -> bool {
-    matches!(principal, Principal::Federated(_))
-}
-
 /// Returns the name of `principal` if it is an AWS service principal, which can act for any
 /// account.
 ///
@@ -186,6 +142,13 @@ fn service(principal: &Principal) -> Option<&str> {
         Principal::Service(name) if name.ends_with(".amazonaws.com") => Some(name),
         _ => None,
     }
+}
+
+/// A service principal can act for other accounts, unless a condition limits `aws:SourceAccount` or
+/// `aws:SourceArn` to the owner.
+fn has_own_source(owner: AccountId, statement: &Statement) -> bool {
+    let mut conditions = statement.conditions.iter();
+    conditions.any(|condition| has_source(owner, condition))
 }
 
 /// Returns whether a service meets `condition` only when it acts for `owner`.
@@ -241,11 +204,7 @@ fn outsider(core: Option<&Core>, owner: AccountId, principal: &Principal) -> Opt
 /// Returns the account of the user or role with this unique ID. Returns `None` if its record is
 /// missing or unreadable, and the principal then counts as an outsider.
 fn account_of(core: &Core, id: &str) -> Option<AccountId> {
-    let id = id.split(':').next()?;
-    match core.records.user_with_id(id).ok()? {
-        Some(user) => Some(user.record.entity.account),
-        None => Some(core.records.role_with_id(id).ok()??.record.entity.account),
-    }
+    core.records.account_of_entity(id.split(':').next()?).ok()?
 }
 
 #[cfg(test)]

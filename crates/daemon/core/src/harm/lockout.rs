@@ -1,8 +1,8 @@
-//! Finds the resource policies that can make a working call fail.
+//! Finds the bucket policies that can make a working call fail.
 //!
-//! A request can only lose its permission through a new Deny or a lost Allow. The requests that
-//! callers make are unknown, so this module compares statements. It can report a loss that affects
-//! no caller, but never misses one.
+//! A request can only lose its permission through a new Deny or a lost Allow. The audit log lacks
+//! most calls on objects, so this module compares statements. It can report a loss that affects no
+//! caller, but never misses one.
 
 use std::collections::BTreeSet;
 

@@ -376,7 +376,7 @@ impl Unchecked {
                 tracing::warn!(%failure, "cannot judge a change of permissions");
                 "could not be checked, because a record cannot be read"
             }
-            Self::TooLarge => "could not be checked, because the account has too many policies",
+            Self::TooLarge => "could not be checked, because the account is too large",
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Compares the statements of two resource policies, for principals whose own policies are unknown.
-//! A comparison can report a difference that has no effect, but never misses one.
+//! Compares the statements of policies without evaluating a request. A comparison can report a
+//! difference that has no effect, but never misses one.
 
 use std::collections::BTreeSet;
 use std::iter::repeat;
@@ -39,6 +39,22 @@ pub(super) fn unmatched<'p>(
         )
     });
     parts.filter(|(_, named)| !named.is_empty()).collect()
+}
+
+/// Returns false only if the identity-based policies `new` allow every request that `former` allow.
+pub fn may_allow_less(former: &[Policy], new: &[Policy]) -> bool {
+    let has_uncovered = |effect, some: &[Policy], others: &[Policy]| {
+        some.iter().any(|policy| {
+            let alike = Vec::from_iter(others.iter().filter(|other| read_alike(policy, other)));
+            with_effect(Some(policy), effect).any(|statement| {
+                let mut wider = alike
+                    .iter()
+                    .flat_map(|&other| with_effect(Some(other), effect));
+                !wider.any(|wide| covers(wide, statement))
+            })
+        })
+    };
+    has_uncovered(Effect::Allow, former, new) || has_uncovered(Effect::Deny, new, former)
 }
 
 pub(super) fn with_effect(

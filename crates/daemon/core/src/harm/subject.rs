@@ -4,6 +4,7 @@
 use std::slice;
 use std::sync::Arc;
 
+use serde_json::json;
 use strongroom_audit::{IdentityKind, Outcome, Record, Value};
 use strongroom_base::command::{Command, quoted};
 use strongroom_base::id::AccountId;
@@ -12,8 +13,9 @@ use strongroom_policy::{ArnParts, Grammar, Policy};
 use crate::dependents::resolve_key;
 use crate::identity::show;
 use crate::storage::key::Key;
+use crate::storage::records::TagRecord;
 use crate::storage::repository::Changes;
-use crate::unsealed::Core;
+use crate::unsealed::{Core, Verdict};
 
 /// The size limit of a policy in an undo command. Receivers reject or truncate long messages.
 const POLICY_BYTES_MAX: usize = 10 * 1024;
@@ -25,11 +27,12 @@ pub struct Subject<'s> {
     /// The server's state before the change. It is set only if the record is about to be committed
     /// together with a change.
     pub core: Option<&'s Core>,
-    /// The change that is about to be committed. The checks use it only to find the users, groups,
-    /// roles and policies that it writes.
+    /// The change that is about to be committed.
     pub changes: Option<&'s Changes>,
     /// The result of the operation's [`Search`](super::Search).
     pub found: Option<&'s Description>,
+    /// The outcome of the change, once it has been committed and judged.
+    pub verdict: Option<&'s Verdict>,
 }
 
 /// The part of a notification that depends on the kind of event.
@@ -123,6 +126,31 @@ impl Subject<'_> {
         inline_policy(&shown.to_pretty())
     }
 
+    /// Returns the commands that turn the `new` tags of the resource `target` back into the `old`
+    /// ones. `words` are those that remove and add tags, and `members` name the two parts of a tag.
+    pub fn former_tags(
+        &self,
+        [old, new]: [&[TagRecord]; 2],
+        words: [&str; 2],
+        target: &[(&str, &str)],
+        [key, value]: [&str; 2],
+    ) -> Option<String> {
+        let added = new
+            .iter()
+            .filter(|tag| old.iter().all(|one| one.key != tag.key));
+        let added = Vec::from_iter(added.map(|tag| json!(tag.key)));
+        let lost = old.iter().filter(|tag| !new.contains(tag));
+        let lost = Vec::from_iter(lost.map(|tag| json!({key: tag.key, value: tag.value})));
+        let steps = words.into_iter().zip([("tag-keys", added), ("tags", lost)]);
+        let steps = steps.filter(|(_, (_, items))| !items.is_empty());
+        // As JSON, no tag is taken for an option or a file.
+        let commands = steps.map(|(words, (option, items))| {
+            let list = json!(items).to_string();
+            self.aws(words, &[target, &[(option, list.as_str())]].concat())
+        });
+        commands.reduce(|first, second| format!("{first} && {second}"))
+    }
+
     /// Returns a command of the AWS CLI for the Region of the call. `words` is not quoted for the
     /// shell, so it must be a constant. The server's address is added when the message is sent.
     pub fn aws(&self, words: &str, options: &[(&str, &str)]) -> String {
@@ -140,6 +168,24 @@ impl Description {
             next_step: None,
             names: Vec::new(),
         }
+    }
+
+    /// Returns a description with only a command, for a change whose verdict supplies the sentence.
+    pub fn undoing(undo: impl Into<Option<String>>) -> Self {
+        Self::new("", undo)
+    }
+
+    /// Describes a verdict by its `main` finding and any `other` one.
+    pub(super) fn of_verdict(
+        verdict: &Verdict,
+        main: Option<&String>,
+        other: Option<&String>,
+    ) -> Option<Self> {
+        let description = Self {
+            next_step: verdict.next_step.clone(),
+            ..Self::new(main?, verdict.undo.clone())
+        };
+        Some(description.and(other.map(|sentence| Self::new(sentence, None))))
     }
 
     /// Returns a description that only names the operation.

@@ -6,21 +6,20 @@
 //! it makes them, and that may still fail.
 
 mod age;
-mod overlay;
 
-use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use strongroom_base::Clock;
-use strongroom_store::Entry;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
+use super::overlay::{Layer, Rows};
+
 pub use age::Age;
-pub use overlay::Overlay;
 
 /// How long a call waits for a read of the journal.
 const READ_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -31,7 +30,7 @@ const CHANGE_WAIT_MAX: Duration = Duration::from_secs(10);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The rows that the intents of the last file write. `None` is a deletion.
-pub type IntentRows = BTreeMap<Vec<u8>, Option<Entry>>;
+pub type IntentRows = Rows;
 
 /// The settings of a standby that serves.
 #[derive(Clone, Debug)]
@@ -160,7 +159,7 @@ impl Following {
         Duration::from_millis(millis(&*self.clock).saturating_sub(running)) >= PAUSE_MIN
     }
 
-    /// Replaces the rows that the [`Overlay`] adds. Call it during a [`Change`].
+    /// Replaces the rows that its [`Layer`] adds. Call it during a [`Change`].
     pub fn set_intents(&self, rows: IntentRows) {
         self.intents.store(Arc::new(rows));
     }
@@ -243,6 +242,16 @@ impl Following {
         }
         self.settle().await;
         self.generation() != seen
+    }
+}
+
+/// The main site acknowledges a new key once its intent is copied, and may be lost before the next
+/// file contains the committed rows. The standby must have the key even then. The intents are not
+/// written to its store, because the hash of the store's rows must keep matching the root hash in
+/// the last journal file that it has applied.
+impl Layer for Following {
+    fn rows(&self) -> impl Deref<Target = Rows> {
+        self.intents.load_full()
     }
 }
 

@@ -25,6 +25,7 @@ mod restrictions;
 mod revisions;
 mod series;
 mod service_keys;
+pub mod snapshots;
 mod space_shares;
 pub mod spans;
 mod version;
@@ -32,7 +33,7 @@ pub mod views;
 
 use std::hash::Hash;
 use std::pin::pin;
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 
 use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
@@ -128,6 +129,8 @@ pub struct Repository {
     /// Whether further commits are refused.
     closed: RwLock<bool>,
     changing: Changing,
+    /// The open snapshots, for which each commit preserves the rows that it replaces.
+    snapshots: Mutex<Vec<Weak<snapshots::Snapshot>>>,
     /// The queue in front of the store.
     pub commits: Queue,
     keys: Cache<KeyName, Key>,
@@ -221,6 +224,7 @@ impl Repository {
             spans: spans::Spans::default(),
             closed: RwLock::default(),
             changing: Changing::default(),
+            snapshots: Mutex::default(),
             commits: Queue::new(Resource::Commits),
             keys: Cache::new(CacheName::Keys, CACHED_KEYS_MIB, metrics),
             policies: Cache::new(CacheName::KeyPolicies, CACHED_POLICIES_MIB, metrics),
@@ -611,6 +615,7 @@ impl Repository {
 
     async fn commit_here(&self, changes: Changes) -> Result<(), Failure> {
         let _change = self.changing.begin().await;
+        self.preserve_for_snapshots(&changes);
         let begun = Instant::now();
         let recount = self.counts.begin(&changes.recounted);
         let deleted = changes.transaction.deleted_names();
@@ -1135,6 +1140,11 @@ impl Changes {
     /// for a deletion.
     pub(crate) fn writes(&self) -> impl Iterator<Item = (&Name, Expect, Option<&[u8]>)> {
         self.transaction.writes()
+    }
+
+    /// Returns the first record that these changes write to `table`.
+    pub fn first_written<R: Record>(&self, table: Table) -> Option<R> {
+        R::from_bytes(self.transaction.written(table).next()?).ok()
     }
 
     /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.

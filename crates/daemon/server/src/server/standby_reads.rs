@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use strongroom_core::audit::{self, audit_folder};
-use strongroom_core::storage::following::{Following, Overlay};
+use strongroom_core::storage::following::Following;
+use strongroom_core::storage::overlay::Overlay;
 use strongroom_core::unsealed::{Core, Settings, added_providers, provider_keys};
 use strongroom_core::{domain, timers};
 use strongroom_key_protocol::command::GetStoreKeys;
@@ -95,7 +96,7 @@ impl Server {
         let keys = client.call(&GetStoreKeys {}).await;
         let engine = Arc::new(Overlay {
             store: Arc::clone(&self.engine),
-            following: Arc::clone(following),
+            layer: Arc::clone(following),
         });
         let settings = Settings {
             journal: None,

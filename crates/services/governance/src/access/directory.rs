@@ -23,7 +23,7 @@ use strongroom_store::Cursor;
 
 use super::evaluator::Sight;
 use super::key_policy::{KeyPolicy, admitted};
-use super::level::{Level, from_now, one};
+use super::level::{Known, Level, from_now, one};
 use super::subject::{Kind, Subject};
 use super::subjects::unnamed;
 use crate::explain::caller_with_id;
@@ -196,6 +196,19 @@ fn assumption(
     role: &RoleRecord,
     trust: &CompiledPolicy,
 ) -> Result<Level, Failure> {
+    with_assumption(call, subject, role, trust, |case, known| {
+        Level::of(case, &[], from_now(call), known)
+    })
+}
+
+/// Calls `evaluate` with the request of `subject` to assume `role`, and the role's condition keys.
+pub(crate) fn with_assumption<T>(
+    call: &Call<'_>,
+    subject: &Subject,
+    role: &RoleRecord,
+    trust: &CompiledPolicy,
+    evaluate: impl FnOnce(&Case<'_>, Known<'_>) -> T,
+) -> Result<T, Failure> {
     let (arn, owner) = (
         role_arn(call.region.partition(), &role.entity),
         role.entity.account,
@@ -210,8 +223,11 @@ fn assumption(
         _ => (key == "aws:resourceaccount").then(|| one(owner.as_str())),
     };
     subject.with_case((&arn, owner), ResourcePolicy::Sole(trust), |case| {
-        let action = "sts:AssumeRole";
-        Level::of(&Case { action, ..case }, &[], from_now(call), &values)
+        let action = match subject.kind {
+            Kind::Provider => "sts:AssumeRoleWithWebIdentity",
+            _ => "sts:AssumeRole",
+        };
+        evaluate(&Case { action, ..case }, &values)
     })
 }
 

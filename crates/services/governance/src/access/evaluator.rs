@@ -2,13 +2,15 @@
 //! the resource, and on everything that its service declares it to need.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::mem::take;
+use std::sync::{Arc, Mutex};
 
 use strongroom_core::access::authorize::Requester;
 use strongroom_core::access::needs::{KeyNeed, Relation, key_with_arn};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
-use strongroom_policy::{Values, folds_to};
+use strongroom_core::threads::sharded::locked;
+use strongroom_policy::{OpenConditions, Values, folds_to};
 use strongroom_service_kms::actions::Actions;
 use strongroom_service_secretsmanager::dependents::LIST_VERSIONS;
 
@@ -58,6 +60,7 @@ impl<'e> Evaluator<'e> {
                 routes: Routes::new(call),
                 period: from_now(call),
                 last_policy: None,
+                conditions: None,
             },
             stated: &|_| None,
             rules: BTreeMap::new(),
@@ -81,6 +84,18 @@ impl<'e> Evaluator<'e> {
     pub(crate) fn ignoring_deletions(mut self) -> Self {
         self.ignores_deletions = true;
         self
+    }
+
+    /// Keeps the conditions of its answers for [`Self::take_conditions`].
+    pub(crate) fn noting_conditions(mut self) -> Self {
+        self.setting.conditions = Some(Mutex::default());
+        self
+    }
+
+    /// Returns the conditions of each permission that it has evaluated since the last call.
+    pub(crate) fn take_conditions(&self) -> Vec<OpenConditions> {
+        let noted = self.setting.conditions.as_ref();
+        noted.map_or_else(Vec::new, |noted| take(&mut *locked(noted)))
     }
 
     /// Returns which requests of `subject` can carry out `action`, with the use of KMS that it needs.

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use strongroom_core::call::Call;
 use strongroom_policy::{
-    Case, Context, GrantMatch, Undetermined, Values, is_always_allowed, is_possibly_allowed,
+    Case, Context, GrantMatch, OpenConditions, Undetermined, Values, is_always_allowed,
+    is_possibly_allowed,
 };
 
 /// The last second of the year 9999.
@@ -145,6 +146,19 @@ impl Context for FixedKeys<'_> {
     fn period(&self) -> Option<[i64; 2]> {
         Some(self.period)
     }
+}
+
+/// Returns the conditions on which `case` depends, for a comparison with another.
+pub(crate) fn open_conditions<'f>(
+    case: &Case<'f>,
+    period: Period,
+    known: Known<'f>,
+) -> OpenConditions {
+    let context = FixedKeys::new(period, known, case.context);
+    OpenConditions::of(&Case {
+        context: &context,
+        ..*case
+    })
 }
 
 /// Returns the period of all requests that are yet to be made.

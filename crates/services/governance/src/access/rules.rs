@@ -1,21 +1,24 @@
 //! The policy, grants and properties of one resource, and the permissions of a subject on it.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::authorize::{Keys, Requester, secrets};
 use strongroom_core::access::needs::Needs;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::threads::sharded::locked;
 use strongroom_policy::{
-    self as policy, Case, Context, Effect, PolicyType, ResourcePolicy, Values,
+    self as policy, Case, Context, Effect, GrantMatch, OpenConditions, PolicyType, ResourcePolicy,
+    Values,
 };
 use strongroom_service_kms::actions::Actions;
 use strongroom_service_ssm::hiding::{BY_PATH, TAG_PREFIXES, is_hidden, paths_above};
+use strongroom_service_ssm::name::ParameterName;
 
 use super::grants::Grants;
 use super::key_policy::{Classes, KeyPolicy};
-use super::level::{Known, Level, Period, one, owned};
+use super::level::{Known, Level, Period, one, open_conditions, owned};
 use super::routes::{Routes, route_values};
 use super::subject::Subject;
 use crate::explain::Resource;
@@ -47,6 +50,8 @@ pub(super) struct Setting<'s> {
     pub period: Period,
     /// The document and the policy of the previous resource. Many keys have the same one.
     pub last_policy: Option<(String, Arc<KeyPolicy>)>,
+    /// If present, it collects the conditions of each permission that depends on some.
+    pub conditions: Option<Mutex<Vec<OpenConditions>>>,
 }
 
 impl Rules {
@@ -56,7 +61,10 @@ impl Rules {
         resource: &Resource,
         hidden: Vec<&'static str>,
     ) -> Result<Self, Failure> {
-        let region = resource.region(call).clone();
+        let region = match ParameterName::of_arn(resource.arn()) {
+            Some(parameter) => parameter.region,
+            None => resource.region(call).clone(),
+        };
         let (mut policy, mut grants, mut owner) = (None, Grants::default(), call.caller.account);
         for document in setting
             .requester
@@ -147,6 +155,13 @@ impl Rules {
             None if self.fixes(name) => of_resource.values(name).ok().map(owned),
             values => values,
         };
+        let level_of = |case: &Case<'_>, unconstrained: &[GrantMatch]| {
+            let level = Level::of(case, unconstrained, period, &values);
+            if let (Level::Conditional(_), Some(noted)) = (&level, &setting.conditions) {
+                locked(noted).push(open_conditions(case, period, &values));
+            }
+            level
+        };
 
         // Only identity-based policies decide on the actions of Strongroom's own API.
         let policy = self
@@ -167,7 +182,7 @@ impl Rules {
                     let values = |name: &str| values(name).or_else(|| on_route(name));
                     Level::of(&case, &unconstrained, period, &values)
                 };
-                let level = Level::of(&case, &unconstrained, period, &values);
+                let level = level_of(&case, &unconstrained);
                 setting
                     .routes
                     .filter(catalog, subject, action, level, &by_route)
@@ -179,10 +194,10 @@ impl Rules {
                 };
                 let origins = secrets::policy_origins(&**secret);
                 let levels = origins.map(|arn| not_denied_as(arn, policy, &case, period, &values));
-                levels.fold(Level::of(&case, &[], period, &values), Level::and)
+                levels.fold(level_of(&case, &[]), Level::and)
             }
             _ if action == BY_PATH => by_any_path(case, period, &values),
-            _ => Level::of(case, &[], period, &values),
+            _ => level_of(case, &[]),
         }
     }
 

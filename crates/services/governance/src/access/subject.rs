@@ -26,6 +26,8 @@ pub(crate) enum Kind {
     /// The principals of an account that are not evaluated one by one.
     Account,
     Service,
+    /// The users of an identity provider, as a trust policy sees them.
+    Provider,
     /// The principals of the accounts that no policy or grant names.
     Everyone,
 }
@@ -58,6 +60,7 @@ impl Kind {
             Self::FederatedUser => "federated user",
             Self::Account => "account",
             Self::Service => "service",
+            Self::Provider => "identity provider",
             Self::Everyone => "everyone",
         }
     }
@@ -71,7 +74,7 @@ impl Subject {
             principal_arn: (!name.ends_with('*')).then(|| name.clone()),
             name,
             account,
-            has_known_account: kind != Kind::Service,
+            has_known_account: !matches!(kind, Kind::Service | Kind::Provider),
             id: None,
             tags: None,
             policies: None,
@@ -210,6 +213,9 @@ impl Subject {
             Kind::FederatedUser => CallerKind::FederatedUser,
             Kind::Service => CallerKind::Service {
                 principal: &self.name,
+            },
+            Kind::Provider => CallerKind::WebIdentity {
+                provider: &self.name,
             },
         };
         Caller {

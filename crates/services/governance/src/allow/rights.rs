@@ -3,6 +3,8 @@
 //! Stored policies are recognized by their exact statements. To change the actions of a level, add
 //! a row with a new Sid before the old one.
 
+use std::collections::BTreeSet;
+
 use strongroom_aws::strongroom::{AssetType, PermissionLevel};
 use strongroom_core::failure::Failure;
 use strongroom_service_ssm::hiding::BY_PATH;
@@ -205,6 +207,19 @@ pub(super) static RIGHTS: [Right; 16] = [
     share(AssetType::Secret, "ShareSecrets"),
     share(AssetType::Parameter, "ShareParameters"),
 ];
+
+/// Returns the actions that use or administer an existing resource of this type.
+pub(crate) fn uses_of(kind: AssetType) -> Vec<&'static str> {
+    let actions = Right::broadest(kind).flat_map(Right::evidence);
+    let others = [SHARE, "secretsmanager:CreateSecret"];
+    actions.filter(|action| !others.contains(action)).collect()
+}
+
+/// As [`uses_of`], with the actions that come with those, such as DescribeKey.
+pub(crate) fn calls_on(kind: AssetType) -> BTreeSet<&'static str> {
+    let auxiliary = Right::broadest(kind).flat_map(|right| right.auxiliary);
+    auxiliary.copied().chain(uses_of(kind)).collect()
+}
 
 impl Right {
     /// Returns the right of `level`, which defaults to using a key and reading anything else.

@@ -8,8 +8,6 @@ use strongroom_core::harm::reach::{Account, Principal, Unchecked};
 use strongroom_core::harm::{Description, NAMES_SHOWN_MAX, Subject, enumerate, exposure};
 use strongroom_core::identity::{Named, PolicyName, Role, Uncommitted};
 use strongroom_core::storage::entities::ManagedPolicy;
-use strongroom_core::storage::records::EntityKind;
-use strongroom_core::storage::repository::EntityName;
 
 use super::administrators::{ACTIONS, Change, READ_COST, Search, relevant};
 use super::undo;
@@ -43,42 +41,8 @@ pub(super) fn promotion<'s>(subject: &'s Subject<'s>) -> Task<'s, Option<Descrip
                 unchecked.report()
             ))
         })?;
-        Some(Description::new(sentence, undo::of_change(subject)).and(lost_boundary(subject)))
+        Some(Description::new(sentence, undo::of_change(subject)))
     })
-}
-
-/// Describes the removal or replacement of a permissions boundary.
-pub(super) fn lost_boundary(subject: &Subject<'_>) -> Option<Description> {
-    let (kind, name) = undo::holder(subject);
-    let entity_kind = match (subject.operation().ends_with("Boundary"), kind) {
-        (false, _) => return None,
-        (true, "user") => EntityKind::User,
-        (true, _) => EntityKind::Role,
-    };
-    let account = Account::of(subject)?;
-    let holder = account.member(entity_kind, &EntityName::new(account.id, name));
-    let PolicyName::Managed(former) = holder.ok()??.policies.boundary?.name else {
-        return None;
-    };
-    let event = match subject.parameter("permissionsBoundary") {
-        Some(new) if new.eq_ignore_ascii_case(&former) => return None,
-        Some(new) => format!("{} was replaced by {}", short(&former), short(new)),
-        None => format!("{} was removed", short(&former)),
-    };
-    Some(Description::new(
-        format!("The permissions boundary of the {kind} {name} changed: {event}."),
-        subject.aws(
-            &format!("iam put-{kind}-permissions-boundary"),
-            &[
-                (&format!("{kind}-name"), name),
-                ("permissions-boundary", &former),
-            ],
-        ),
-    ))
-}
-
-fn short(arn: &str) -> &str {
-    arn.rsplit('/').next().unwrap_or(arn)
 }
 
 async fn compare(

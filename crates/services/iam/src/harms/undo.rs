@@ -2,8 +2,8 @@
 
 use strongroom_core::harm::reach::Account;
 use strongroom_core::harm::{Subject, inline_policy};
-use strongroom_core::identity::Uncommitted;
-use strongroom_core::storage::records::{PoliciesRecord, TagRecord};
+use strongroom_core::identity::{PolicyName, Uncommitted};
+use strongroom_core::storage::records::{EntityKind, PoliciesRecord, TagRecord};
 use strongroom_core::storage::repository::EntityName;
 use strongroom_policy::Grammar;
 
@@ -28,9 +28,13 @@ pub(super) fn of_change(subject: &Subject<'_>) -> Option<String> {
         "CreatePolicyVersion" | "SetDefaultPolicyVersion" => former_version(subject),
         "UpdateUser" => former_name(subject),
         "TagUser" | "TagRole" | "UntagUser" | "UntagRole" => former_tags(subject),
-        "PutUserPermissionsBoundary" | "PutRolePermissionsBoundary" => {
-            command(&format!("delete-{kind}-permissions-boundary"), &[])
-        }
+        other if other.ends_with("PermissionsBoundary") => match former_boundary(subject)? {
+            Some(PolicyName::Managed(former)) => command(
+                &format!("put-{kind}-permissions-boundary"),
+                &[("permissions-boundary", &former)],
+            ),
+            _ => command(&format!("delete-{kind}-permissions-boundary"), &[]),
+        },
         other if other.starts_with("Attach") => command(
             &format!("detach-{kind}-policy"),
             &given("policy-arn", "policyArn")?,
@@ -62,7 +66,7 @@ pub(super) fn of_change(subject: &Subject<'_>) -> Option<String> {
 }
 
 /// Returns the command that gives a role its former trust policy, or closes a new one.
-pub(super) fn former_trust(subject: &Subject<'_>) -> Option<String> {
+fn former_trust(subject: &Subject<'_>) -> Option<String> {
     let name = subject.parameter("roleName")?;
     let entity = EntityName::new(subject.record.account, name);
     let policy = match subject.core?.records.role(&entity).ok()? {
@@ -76,10 +80,21 @@ pub(super) fn former_trust(subject: &Subject<'_>) -> Option<String> {
 }
 
 /// Returns the kind and name of the user, group or role whose permissions change.
-pub(super) fn holder<'s>(subject: &'s Subject<'_>) -> (&'static str, &'s str) {
+fn holder<'s>(subject: &'s Subject<'_>) -> (&'static str, &'s str) {
     let mut kinds = ["user", "group", "role"].into_iter();
     let found = kinds.find_map(|kind| Some((kind, subject.parameter(&format!("{kind}Name"))?)));
     found.unwrap_or_default()
+}
+
+/// Returns the boundary of the [`holder`] before the change, or `None` if that is unreadable.
+fn former_boundary(subject: &Subject<'_>) -> Option<Option<PolicyName>> {
+    let (account, (kind, name)) = (Account::of(subject)?, holder(subject));
+    let kind = match kind {
+        "user" => EntityKind::User,
+        _ => EntityKind::Role,
+    };
+    let holder = account.member(kind, &EntityName::new(account.id, name));
+    Some(holder.ok()??.policies.boundary.map(|named| named.name))
 }
 
 fn former_version(subject: &Subject<'_>) -> Option<String> {
@@ -106,35 +121,17 @@ fn former_name(subject: &Subject<'_>) -> Option<String> {
     Some(subject.aws("iam update-user", &options))
 }
 
-/// Tags have no quotes or backslashes. As JSON, none is taken for an option or a file.
 fn former_tags(subject: &Subject<'_>) -> Option<String> {
     let ((kind, name), (_, old)) = (holder(subject), stored(subject)?);
     let written = Uncommitted::of(subject.changes?).ok()?;
     let of_user = written.users.first().map(|user| &user.record.tags);
     let new = of_user.or(written.roles.first().map(|role| &role.record.tags))?;
-    let is_added = |tag: &&TagRecord| {
-        old.iter()
-            .all(|one| one.key.to_lowercase() != tag.key.to_lowercase())
-    };
-    let added = new
-        .iter()
-        .filter(is_added)
-        .map(|tag| format!(r#""{}""#, tag.key));
-    let lost = old.iter().filter(|tag| !new.contains(tag));
-    let lost = lost.map(|tag| format!(r#"{{"Key":"{}","Value":"{}"}}"#, tag.key, tag.value));
-    let steps = [
-        ("untag", "tag-keys", Vec::from_iter(added)),
-        ("tag", "tags", Vec::from_iter(lost)),
-    ];
-    let commands = steps.into_iter().filter(|(_, _, items)| !items.is_empty());
-    let commands = commands.map(|(verb, option, items)| {
-        let list = format!("[{}]", items.join(","));
-        subject.aws(
-            &format!("iam {verb}-{kind}"),
-            &[(&format!("{kind}-name"), name), (option, &list)],
-        )
-    });
-    Some(Vec::from_iter(commands).join(" && "))
+    subject.former_tags(
+        [&old, new],
+        [&format!("iam untag-{kind}"), &format!("iam tag-{kind}")],
+        &[(&format!("{kind}-name"), name)],
+        ["Key", "Value"],
+    )
 }
 
 /// Returns the policies and tags of the [`holder`] before the change.

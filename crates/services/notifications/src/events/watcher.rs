@@ -7,16 +7,17 @@ use std::sync::{Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use strongroom_audit::record::Head;
-use strongroom_audit::{IdentityKind, Record, Value, cloudtrail};
+use strongroom_audit::{IdentityKind, Record, Resource, Value, cloudtrail};
 use strongroom_base::id::uuid;
 use strongroom_base::{Env, Instant, UnixMillis};
 use strongroom_core::audit::log::Arrival;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
+use strongroom_core::harm::pending::PendingChange;
 use strongroom_core::harm::{Declaration, Search, Subject, Urgency};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
-use strongroom_core::unsealed::{AuditWatcher, Core, Flush};
+use strongroom_core::unsealed::{AuditWatcher, Core, Flush, Verdict};
 use strongroom_store::Expect;
 
 use super::flood::{SINGLES_MAX, WINDOW};
@@ -89,7 +90,10 @@ impl Watcher {
         candidates: for<'r> fn(&'r Rule, &Record) -> Vec<Candidate<'r>>,
     ) -> Vec<EventRecord> {
         let record = subject.record;
-        let events = cloudtrail::events(record);
+        let mut events = cloudtrail::events(record);
+        if let Some(verdict) = subject.verdict {
+            events.retain(|event| event.recipient == verdict.owner);
+        }
         let select = |subscription: &Subscription| {
             let event = match subscription.scope {
                 Scope::Server => events.first()?,
@@ -165,29 +169,60 @@ impl Watcher {
         }
     }
 
-    /// Returns the events of a record that is about to be committed with `changes`.
-    async fn of_change(
+    /// Adds to `changes` the events of a record that is about to be committed with them, and the
+    /// change itself if it must be judged.
+    async fn add_change(
         &self,
         core: &Core,
         mut record: Record,
         parameters: Option<&Value>,
-        changes: &Changes,
-    ) -> Vec<EventRecord> {
+        changes: Changes,
+    ) -> Changes {
         if record.parameters.is_none() {
             record.parameters = parameters.cloned();
         }
         let subject = Subject {
             record: &record,
             core: Some(core),
-            changes: Some(changes),
+            changes: Some(&changes),
             found: None,
+            verdict: None,
         };
         let found = match self.search_for(&record) {
             Some(search) => search(&subject).await,
             None => None,
         };
         let found = found.as_ref();
-        self.select(&Subject { found, ..subject }, of_operation)
+        let events = self.select(&Subject { found, ..subject }, of_operation);
+        let pending = match self.awaits_verdict(&subject) {
+            true => PendingChange::of(&subject),
+            false => None,
+        };
+        let changes = match pending {
+            Some(pending) => pending.store(changes),
+            None => changes,
+        };
+        self.add_events(core, &events, changes)
+    }
+
+    fn add_events(&self, core: &Core, events: &[EventRecord], changes: Changes) -> Changes {
+        events.iter().fold(changes, |changes, event| {
+            changes.put(
+                event.store_name(),
+                Expect::Absent,
+                &self.complete(core, event),
+            )
+        })
+    }
+
+    /// Returns whether a webhook could receive the verdict on the change of `subject`.
+    fn awaits_verdict(&self, subject: &Subject<'_>) -> bool {
+        let scopes = [Scope::Server, Scope::Account(subject.owner())];
+        let subscriptions = self.subscriptions.iter();
+        subscriptions
+            .filter(|subscription| scopes.contains(&subscription.scope))
+            .flat_map(|subscription| &subscription.events)
+            .any(|rule| !of_verdict(rule, subject.record).is_empty())
     }
 
     fn search_for(&self, record: &Record) -> Option<Search> {
@@ -212,6 +247,7 @@ impl Watcher {
             core: None,
             changes: None,
             found: None,
+            verdict: None,
         };
         self.select(&subject, candidates)
     }
@@ -286,16 +322,35 @@ impl AuditWatcher for Watcher {
         let Some(record) = head.and_then(|_| decode(record)) else {
             return Box::pin(future::ready(changes));
         };
-        Box::pin(async move {
-            let events = self.of_change(core, record, parameters, &changes).await;
-            events.iter().fold(changes, |changes, event| {
-                changes.put(
-                    event.store_name(),
-                    Expect::Absent,
-                    &self.complete(core, event),
-                )
-            })
-        })
+        Box::pin(self.add_change(core, record, parameters, changes))
+    }
+
+    fn conclude(
+        &self,
+        core: &Core,
+        mut record: Record,
+        verdict: &Verdict,
+        changes: Changes,
+    ) -> Changes {
+        // A rule for a resource then also selects the changes of identities that affect it.
+        for arn in &verdict.resources {
+            if record.resources.iter().all(|known| known.arn != *arn) {
+                record.resources.push(Resource::new(arn));
+            }
+        }
+        let subject = Subject {
+            record: &record,
+            core: None,
+            changes: None,
+            found: None,
+            verdict: Some(verdict),
+        };
+        let mut events = self.select(&subject, of_verdict);
+        // The same record can also be an event of another kind.
+        for event in &mut events {
+            event.id = uuid(&*self.env.random);
+        }
+        self.add_events(core, &events, changes)
     }
 
     fn observe(&self, record: &[u8], arrival: Arrival) {
@@ -371,6 +426,12 @@ fn of_operation<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
         })
         .map(|declared| (rule, Some(declared.declaration)))
         .collect()
+}
+
+fn of_verdict<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
+    let mut candidates = of_operation(rule, record);
+    candidates.retain(|(_, declaration)| declaration.is_some_and(|one| one.is_judged));
+    candidates
 }
 
 fn of_root<'r>(rule: &'r Rule, _: &Record) -> Vec<Candidate<'r>> {

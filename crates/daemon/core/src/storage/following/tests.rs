@@ -1,9 +1,10 @@
 use std::sync::Mutex;
 
 use strongroom_base::{Instant, UnixMillis};
-use strongroom_store::{Commit, Engine, Expect, Memory, Write};
+use strongroom_store::{Commit, Engine, Entry, Expect, Memory, Write};
 
 use super::*;
+use crate::storage::overlay::Overlay;
 
 const HOUR: i64 = 3_600_000;
 
@@ -140,7 +141,10 @@ async fn pages_of_the_overlay_are_full_and_have_the_intents() {
         (vec![1, 9], entry.clone()),
         (vec![2, 0], entry.clone()),
     ]));
-    let overlay = Overlay { store, following };
+    let overlay = Overlay {
+        store,
+        layer: following,
+    };
     assert_eq!(overlay.get(&[1, 3]), Ok(None));
     assert_eq!(overlay.get(&[1, 6]), Ok(entry));
     for limit in 1..7 {

@@ -153,7 +153,7 @@ pub struct ManagedPolicyRecord {
 
 impl ManagedPolicyRecord {
     /// Returns the document of the default version. It is missing only in a damaged record.
-    pub(crate) fn document(&self) -> Option<&str> {
+    pub fn document(&self) -> Option<&str> {
         let version = |one: &&PolicyVersionRecord| one.number == self.default_version;
         let in_force = self.versions.iter().find(version);
         in_force.map(|version| version.document.as_str())

@@ -227,6 +227,11 @@ impl Repository {
         })
     }
 
+    /// Returns the account of the entity with this unique id, if there is one.
+    pub fn account_of_entity(&self, id: &str) -> Result<Option<AccountId>, Failure> {
+        Ok(self.entity_with_id(id)?.map(|found| found.account))
+    }
+
     /// Returns the user with this unique id, if it exists.
     pub fn user_with_id(&self, id: &str) -> Result<Option<Arc<User>>, Failure> {
         self.with_id(id, EntityKind::User, |name| {

@@ -196,13 +196,21 @@ impl Repository {
         let Some(notes) = applied.notes else {
             return self.forget_all();
         };
-        for note in notes.iter().filter(|note| !note.is_empty()) {
-            match minicbor::decode::<Vec<Invalidation>>(note) {
-                Ok(touched) => touched.iter().for_each(|touched| self.forget(touched)),
-                // The note may come from a newer release, and name a cache that this release does
-                // not know.
-                Err(_) => return self.forget_all(),
-            }
+        for note in notes {
+            self.forget_noted(note);
+        }
+    }
+
+    /// Invalidates the cache entries that the note of a commit names.
+    pub(super) fn forget_noted(&self, note: &[u8]) {
+        if note.is_empty() {
+            return;
+        }
+        match minicbor::decode::<Vec<Invalidation>>(note) {
+            Ok(touched) => touched.iter().for_each(|touched| self.forget(touched)),
+            // The note may come from a newer release, and name a cache that this release does not
+            // know.
+            Err(_) => self.forget_all(),
         }
     }
 
@@ -252,6 +260,7 @@ impl Repository {
             spans: _,
             closed: _,
             changing: _,
+            snapshots: _,
             commits: _,
             damage: _,
             space_shares: _,

@@ -1,11 +1,8 @@
-//! A view of a standby's store with the intents of its last journal file applied. An *intent* is a
-//! commit of key material that the main site copies to the journal before making it.
-//!
-//! The main site acknowledges a new key once its intent is copied, and may be lost before the next
-//! file contains the committed rows. The standby must have the key even then.
+//! A read-only view of a store in which some rows are replaced.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
+use std::ops::Deref;
 use std::sync::Arc;
 
 use strongroom_base::Secret;
@@ -14,22 +11,25 @@ use strongroom_store::{
     StoreError,
 };
 
-use super::Following;
+/// Rows by their stored keys. `None` hides a row.
+pub type Rows = BTreeMap<Vec<u8>, Option<Entry>>;
 
-/// A read-only engine that adds the rows of the intents to the store's rows.
-///
-/// The intents are not written to the store, because the hash of the store's rows must keep
-/// matching the root hash in the last journal file that it has applied.
-pub struct Overlay {
-    /// The standby's store.
-    pub store: Arc<dyn Engine>,
-    /// The source of the intents.
-    pub following: Arc<Following>,
+/// The source of the rows that an [`Overlay`] shows in place of those of its store.
+pub trait Layer: Send + Sync + 'static {
+    /// Returns the rows. The overlay holds the result while it reads the store.
+    fn rows(&self) -> impl Deref<Target = Rows>;
 }
 
-impl Engine for Overlay {
+/// A read-only engine that shows the rows of `layer` on top of those of `store`.
+pub struct Overlay<L> {
+    pub store: Arc<dyn Engine>,
+    pub layer: Arc<L>,
+}
+
+impl<L: Layer> Engine for Overlay<L> {
     fn get(&self, key: &[u8]) -> Result<Option<Entry>, StoreError> {
-        match self.following.intents.load().get(key) {
+        let replaced = self.layer.rows();
+        match replaced.get(key) {
             Some(entry) => Ok(entry.clone()),
             None => self.store.get(key),
         }
@@ -48,11 +48,11 @@ impl Engine for Overlay {
         after: Option<&[u8]>,
         limit: usize,
     ) -> Result<Page<Option<Entry>>, StoreError> {
-        let intents = self.following.intents.load_full();
+        let replaced = self.layer.rows();
         let limit = limit.min(SCAN_ENTRIES_MAX);
         let (mut merged, mut start) = (BTreeMap::new(), after.map(<[u8]>::to_vec));
-        // An intent that deletes a row shortens the page, and callers treat a short page as the
-        // last one. Therefore read on until the page is full.
+        // A hidden row shortens the page, and callers treat a short page as the last one. Therefore
+        // read on until the page is full.
         loop {
             let page = self
                 .store
@@ -60,7 +60,7 @@ impl Engine for Overlay {
             let end = page.entries.last().filter(|_| page.more);
             let end = end.map(|(key, _)| key.clone());
             merged.extend(page.entries);
-            let rows = intents
+            let rows = replaced
                 .range::<[u8], _>((Included(prefix), Unbounded))
                 .take_while(|(key, _)| key.starts_with(prefix))
                 .filter(|(key, _)| start.as_ref().is_none_or(|start| *key > start))

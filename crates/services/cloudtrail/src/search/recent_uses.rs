@@ -1,0 +1,67 @@
+//! The recent uses of keys, secrets and parameters, for the judgement of a change.
+
+use std::collections::BTreeSet;
+
+use strongroom_audit::cloudtrail::{Filter, OutcomeFilter, Use};
+use strongroom_base::UnixMillis;
+use strongroom_core::call::Call;
+use strongroom_core::failure::Failure;
+
+use super::Search;
+use crate::copies::archived;
+use crate::copies::registry::lost_in_restores;
+use crate::events::RESULTS_MAX;
+use crate::history::{Query, Uses};
+
+/// The most pages of a summary that one search reads.
+const PAGES_MAX: usize = 8;
+
+/// The distinct successful uses in a period.
+pub struct RecentUses {
+    pub uses: Vec<Use>,
+    /// False if the logs lack a part of the period, or have too many events in it.
+    pub is_complete: bool,
+}
+
+/// Returns the uses since `start` that `filter` selects in the account and Region of `call`. It
+/// looks for no synonyms, so the filter needs a unique ID or an ARN. It authorizes nothing.
+pub async fn recent_uses(
+    call: &Call<'_>,
+    filter: Filter,
+    start: UnixMillis,
+) -> Result<RecentUses, Failure> {
+    let mut search = Search {
+        call,
+        asked: Vec::new(),
+        filter: Filter {
+            outcome: Some(OutcomeFilter::Success),
+            is_summary: true,
+            ..filter
+        },
+        gaps: BTreeSet::new(),
+        hsm_gaps: BTreeSet::new(),
+        pruned_before: None,
+        uses: Uses::default(),
+    };
+    let query = Query {
+        start,
+        ..search.whole_history(search.filter.clone())
+    };
+    let mut position = None::<String>;
+    for _ in 0..PAGES_MAX {
+        let page = search.read(query.clone(), position.as_deref(), RESULTS_MAX);
+        let (_, next) = page.await?;
+        position = next;
+        if position.is_none() {
+            break;
+        }
+    }
+    let is_complete = position.is_none()
+        && search.gaps.is_empty()
+        && search.pruned_before.max(lost_in_restores(call.core)) <= Some(start)
+        && !archived::server_lacks_standby(call.core, start, query.end)?;
+    Ok(RecentUses {
+        uses: search.uses.last.into_keys().collect(),
+        is_complete,
+    })
+}

@@ -1,0 +1,176 @@
+//! Judges each committed change by its outcome: who can use a key, secret or parameter before and
+//! after it (docs/design/notifications.md). The leader takes the changes in order.
+//!
+//! INVARIANT: a change stops waiting in the commit that stores its events, so a crash or a change of
+//! leader neither loses nor repeats them.
+
+mod comparison;
+mod losses;
+mod openings;
+mod routes;
+mod touched;
+
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+use std::time::Duration;
+
+use strongroom_audit::Record;
+use strongroom_core::failure::{Failure, Unreadable, log_failure};
+use strongroom_core::harm::pending::{PENDING_CHANGES, PendingChange, Replay};
+use strongroom_core::harm::reach::{Budget, Unchecked};
+use strongroom_core::runner::{Next, Routine, unless_closed};
+use strongroom_core::storage::repository::Changes;
+use strongroom_core::unsealed::{Core, Verdict};
+
+use comparison::{Comparison, root_call};
+use losses::Losses;
+use openings::Openings;
+use touched::Touched;
+
+pub(crate) const JOB: &str = "the judgement of changes of access";
+
+const PAUSE: Duration = Duration::from_millis(250);
+/// The pause of a server without subscriptions, and the longest one after a failure.
+const IDLE_PAUSE: Duration = Duration::from_secs(60);
+/// After this time in one round, the further changes of an account wait for the next, so that they
+/// do not delay those of other accounts.
+const ACCOUNT_TIME_MAX: Duration = Duration::from_secs(2);
+const DELETIONS_PER_COMMIT: usize = 128;
+/// The most resources of one verdict that a subscription can select it by.
+const RESOURCES_MAX: usize = 256;
+
+const OPENING_QUESTION: &str = "Whether the change opens a key, secret or parameter to an outsider";
+const LOSS_QUESTION: &str = "Whether the change takes access from a recent caller";
+
+#[derive(Default)]
+pub(crate) struct Judge;
+
+impl Routine for Judge {
+    async fn round(&mut self, core: Arc<Core>) -> Next {
+        let Some(judged) = unless_closed(&core, judge_backlog(&core)).await else {
+            return Next::Stop;
+        };
+        core.record_job(JOB, judged.as_ref().err());
+        match (judged, &core.settings.audit_watcher) {
+            (Err(_), _) => Next::Retry {
+                min: PAUSE,
+                max: IDLE_PAUSE,
+            },
+            (Ok(()), Some(_)) => Next::After(PAUSE),
+            (Ok(()), None) => Next::After(IDLE_PAUSE),
+        }
+    }
+}
+
+async fn judge_backlog(core: &Core) -> Result<(), Failure> {
+    let (Some(_lead), records) = (core.lead(), &core.records) else {
+        return Ok(());
+    };
+    let first = records.list_readable::<PendingChange>(PENDING_CHANGES, &[], None, 1)?;
+    if first.records.is_empty() {
+        return Ok(());
+    }
+    let (replay, backlog) = Replay::open(core).await?;
+    let (mut changes, mut deletions) = (Changes::default(), 0);
+    let mut times = BTreeMap::new();
+    for stored in &backlog.changes {
+        let (change, start) = (&stored.record, core.env.clock.monotonic());
+        let time = times.entry(change.owner).or_insert(Duration::ZERO);
+        if *time >= ACCOUNT_TIME_MAX {
+            continue;
+        }
+        changes = changes.delete(change.store_name(), stored.version);
+        deletions += 1;
+        let mut has_events = false;
+        match (&core.settings.audit_watcher, Record::decode(&change.audit)) {
+            (Some(watcher), Ok(record)) => {
+                let states = replay.begin(change)?;
+                let verdict = match backlog.is_complete {
+                    true => judge(core, states, change, &record).await,
+                    false => Ok(unchecked(change, "too many changes were waiting")),
+                };
+                replay.finish(change)?;
+                let verdict = verdict.unwrap_or_else(|failure| {
+                    log_failure(&failure, "", JOB);
+                    unchecked(change, "a record cannot be read")
+                });
+                has_events = verdict.opening.is_some() || verdict.loss.is_some();
+                changes = watcher.conclude(core, record, &verdict, changes);
+            }
+            (Some(_), Err(_)) => log_failure(&Unreadable.into(), "", JOB),
+            (None, _) => {}
+        }
+        *time += core.env.clock.monotonic().since(start);
+        if has_events || deletions == DELETIONS_PER_COMMIT {
+            // It frees more space than it takes, and so works on a full disk.
+            records.commit(take(&mut changes).using_reserve()).await?;
+            deletions = 0;
+        }
+    }
+    match deletions {
+        0 => Ok(()),
+        _ => records.commit(changes.using_reserve()).await,
+    }
+}
+
+/// Compares the server `before` and `after` `change`, whose audit record is `record`.
+async fn judge(
+    core: &Core,
+    [before, after]: [&Core; 2],
+    change: &PendingChange,
+    record: &Record,
+) -> Result<Verdict, Failure> {
+    let Some(rows) = change.rows() else {
+        return Ok(unchecked(change, "its records are too large or unreadable"));
+    };
+    let touched = Touched::of(change.owner, rows)?;
+    let before = root_call(before, change.owner, &record.region)?;
+    let after = root_call(after, change.owner, &record.region)?;
+    let mut comparison = Comparison::new(&before, &after, &touched, record.time)?;
+    let (mut openings, mut losses) = (Openings::default(), Losses::default());
+    let opened = openings.find(&mut comparison).await;
+    comparison.budget = Budget::default();
+    let lost = losses.find(&mut comparison, core, record.time).await;
+    let mut resources = openings.resources();
+    resources.extend(losses.resources());
+    // The others stand for future names, or belong to another account.
+    resources.retain(|arn| {
+        !arn.contains(['*', '?']) && arn.split(':').nth(4) == Some(change.owner.as_str())
+    });
+    Ok(Verdict {
+        opening: sentences(openings.sentence(&after), OPENING_QUESTION, opened),
+        loss: sentences(losses.sentence(&after), LOSS_QUESTION, lost),
+        resources: resources.into_iter().take(RESOURCES_MAX).collect(),
+        ..no_findings(change)
+    })
+}
+
+/// Returns what a search has `found`, and says so if it did not finish.
+fn sentences(found: Option<String>, question: &str, end: Result<(), Unchecked>) -> Option<String> {
+    let rest = end
+        .err()
+        .map(|cause| format!("{question} {}.", cause.report()));
+    let all = found.into_iter().chain(rest);
+    all.reduce(|first, second| format!("{first} {second}"))
+}
+
+fn unchecked(change: &PendingChange, cause: &str) -> Verdict {
+    let sentence = |question| Some(format!("{question} could not be checked, because {cause}."));
+    Verdict {
+        opening: sentence(OPENING_QUESTION),
+        loss: sentence(LOSS_QUESTION),
+        ..no_findings(change)
+    }
+}
+
+fn no_findings(change: &PendingChange) -> Verdict {
+    Verdict {
+        owner: change.owner,
+        opening: None,
+        loss: None,
+        resources: Vec::new(),
+        undo: change.undo.clone(),
+        next_step: change.next_step.clone(),
+    }
+}

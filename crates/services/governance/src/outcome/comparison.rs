@@ -1,0 +1,461 @@
+//! Asks the [`Evaluator`] the same question before and after a change.
+
+use std::sync::Arc;
+
+use strongroom_aws::json::Json;
+use strongroom_aws::strongroom::{AssetType, kind_and_name};
+use strongroom_base::UnixMillis;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_core::access::needs::{KeyNeed, key_with_arn};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Cause, Failure, skip_damage};
+use strongroom_core::harm::reach::{Budget, Unchecked};
+use strongroom_core::identity::{Caller, Identity};
+use strongroom_core::operation::Input;
+use strongroom_core::request::nested;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::{KeyRecord, Record};
+use strongroom_core::storage::scan;
+use strongroom_core::unsealed::Core;
+use strongroom_policy::OpenConditions;
+use strongroom_service_secretsmanager::records::secrets::SecretRecord;
+use strongroom_service_ssm::queries::PARAMETERS;
+use strongroom_service_ssm::records::ParameterRecord;
+use strongroom_store::{Cursor, Table};
+
+use super::touched::Touched;
+use crate::SERVICE;
+use crate::access::directory::Directory;
+use crate::access::evaluator::{Evaluator, NeededKey, Sight};
+use crate::access::level::{Level, from_now};
+use crate::access::routes::route_values;
+use crate::access::rules::Stated;
+use crate::access::subject::{Kind, Subject, label_of};
+use crate::access::subjects::others;
+use crate::explain::{Resource, caller_with_id};
+use crate::search_keys::first_alias;
+
+/// The cost of reading a principal or a resource with its policies, in decisions.
+pub(super) const READ_COST: usize = 8;
+/// The most records of one type that a judgement lists.
+const LISTED_MAX: usize = 100_000;
+const READ_SECRET: &str = "secretsmanager:GetSecretValue";
+const WRITE_SECRET: &str = "secretsmanager:PutSecretValue";
+
+/// One account before and after a change.
+pub(super) struct Comparison<'c> {
+    pub before: Evaluator<'c>,
+    pub after: Evaluator<'c>,
+    pub touched: &'c Touched,
+    pub budget: Budget,
+    everything: Option<Arc<[String]>>,
+    affected: Option<Arc<[String]>>,
+}
+
+/// A principal or a resource after the change, and before it unless it is new.
+pub(super) struct Both<T> {
+    pub before: Option<T>,
+    pub after: T,
+}
+
+/// Whether a comparison looks for requests that have become possible, or impossible.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Gain,
+    Loss,
+}
+
+/// How much of a permission was gained or lost.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Extent {
+    Whole,
+    /// Some requests are allowed on both sides, but the conditions differ.
+    Conditions,
+    /// Only the reading of the versions of a secret that are yet to be written.
+    NextVersion,
+}
+
+/// A permission that was gained or lost.
+pub(super) struct Difference {
+    pub extent: Extent,
+    /// Whether it has conditions on the side that allows more.
+    pub is_conditional: bool,
+}
+
+/// The requests of one kind that are allowed.
+#[derive(Default)]
+pub(super) struct Access {
+    pub is_possible: bool,
+    /// The conditions of the permission on the resource, and of that on the key that it needs.
+    pub conditions: [Vec<OpenConditions>; 2],
+}
+
+/// One kind of request, apart from its caller and its resource.
+#[derive(Clone, Copy)]
+struct Request<'r> {
+    action: &'static str,
+    stated: Stated<'r>,
+    /// Whether it reads the next version of a secret, rather than the current one.
+    is_for_next: bool,
+}
+
+impl<'c> Comparison<'c> {
+    /// Compares the requests from `time` on. Each call must be a [`root_call`].
+    pub(super) fn new(
+        before: &'c Call<'c>,
+        after: &'c Call<'c>,
+        touched: &'c Touched,
+        time: UnixMillis,
+    ) -> Result<Self, Failure> {
+        let [_, end] = from_now(after);
+        let evaluator = |call: &'c Call<'c>| {
+            let evaluator = Evaluator::new(call, Sight::All)?.during([time.seconds(), end]);
+            Ok::<_, Failure>(evaluator.ignoring_deletions().noting_conditions())
+        };
+        Ok(Self {
+            before: evaluator(before)?,
+            after: evaluator(after)?,
+            touched,
+            budget: Budget::default(),
+            everything: None,
+            affected: None,
+        })
+    }
+
+    /// Returns the root, user or role with this unique ID.
+    pub(super) async fn member(&mut self, id: &str) -> Result<Option<Both<Subject>>, Unchecked> {
+        self.budget.spend(2 * READ_COST).await?;
+        let (before, after) = (member(self.before.call, id)?, member(self.after.call, id)?);
+        Ok(after.map(|after| Both { before, after }))
+    }
+
+    pub(super) async fn resource(
+        &mut self,
+        arn: &str,
+    ) -> Result<Option<Both<Resource>>, Unchecked> {
+        self.budget.spend(READ_COST).await?;
+        let before = Resource::with_arn(&self.before.call.core.records, arn)?;
+        let after = Resource::with_arn(&self.after.call.core.records, arn)?;
+        Ok(after.map(|after| Both { before, after }))
+    }
+
+    /// Returns the ARNs of the account's keys, secrets and parameters in all Regions.
+    pub(super) async fn everything(&mut self) -> Result<Arc<[String]>, Unchecked> {
+        if let Some(known) = &self.everything {
+            return Ok(Arc::clone(known));
+        }
+        let call = self.after.call;
+        let secret = |secret: SecretRecord| Some(secret.arn());
+        let parameter = |parameter: ParameterRecord| Some(parameter.name.arn());
+        // An AWS managed key serves only the resources of its service.
+        let key = |key: KeyRecord| key.managed_for.is_none().then(|| KeyName::of(&key).arn());
+        let mut all = list(call, Table::Secrets, secret).await?;
+        all.extend(list(call, PARAMETERS, parameter).await?);
+        all.extend(list(call, Table::Keys, key).await?);
+        Ok(Arc::clone(self.everything.insert(all.into())))
+    }
+
+    /// Returns the ARNs of the touched resources, and of the secrets whose key is a moved alias.
+    pub(super) async fn affected(&mut self) -> Result<Arc<[String]>, Unchecked> {
+        if let Some(known) = &self.affected {
+            return Ok(Arc::clone(known));
+        }
+        let mut all = Vec::from_iter(self.touched.resources.iter().cloned());
+        if let Some(alias) = &self.touched.moved_alias {
+            let follows = |secret: SecretRecord| {
+                let key = secret.kms_key_id.as_deref()?;
+                key.ends_with(alias.as_str()).then(|| secret.arn())
+            };
+            all.extend(list(self.after.call, Table::Secrets, follows).await?);
+        }
+        Ok(Arc::clone(self.affected.insert(all.into())))
+    }
+
+    /// Returns the subjects that the policies and grants of `resource` and of its keys tell apart
+    /// on either side, except the account's own users and roles.
+    pub(super) async fn others(
+        &mut self,
+        resource: &Both<Resource>,
+    ) -> Result<Vec<Both<Subject>>, Unchecked> {
+        let mut classes = self.after.rules(&resource.after).await?.classes.clone();
+        if let Some(before) = &resource.before {
+            classes.refine(&self.before.rules(before).await?.classes);
+        }
+        for is_for_next in [false, true] {
+            let need = key_need(&mut self.after, &resource.after, READ_SECRET, is_for_next)?;
+            for arn in need.map_or_else(Vec::new, |need| need.versions.concat()) {
+                if let NeededKey::Known(rules) = self.after.needed_key(&arn).await? {
+                    classes.refine(&rules.classes);
+                }
+            }
+        }
+        let call = self.after.call;
+        let mut all = others(call, &Directory::default(), &classes).await?;
+        self.budget.spend(all.len()).await?;
+        all.retain(|subject| match subject.kind {
+            // "Everybody" stands for the services that no policy names.
+            Kind::Service => !subject.name.ends_with('*'),
+            Kind::Session => true,
+            _ => subject.account != call.caller.account,
+        });
+        Ok(all.into_iter().map(Both::unchanged).collect())
+    }
+
+    /// Compares the calls of `action` by `subject` on `resource` that have the `stated` values.
+    pub(super) async fn difference(
+        &mut self,
+        direction: Direction,
+        (subject, resource): (&Both<Subject>, &Both<Resource>),
+        action: &'static str,
+        stated: Stated<'_>,
+    ) -> Result<Option<Difference>, Unchecked> {
+        let before = subject.before.as_ref().zip(resource.before.as_ref());
+        let mut wide = (&mut self.before, before);
+        let mut narrow = (&mut self.after, Some((&subject.after, &resource.after)));
+        if direction == Direction::Gain {
+            std::mem::swap(&mut wide, &mut narrow);
+        }
+        for is_for_next in [false, true] {
+            if is_for_next && action != READ_SECRET {
+                break;
+            }
+            let request = Request {
+                action,
+                stated,
+                is_for_next,
+            };
+            self.budget.spend(1).await?;
+            let more = request.access(wide.0, wide.1).await?;
+            if !more.is_possible {
+                continue;
+            }
+            self.budget.spend(1).await?;
+            let less = request.access(narrow.0, narrow.1).await?;
+            // The evaluator does not tell the constraints of two grants apart.
+            let may_be_granted = self.touched.grantee.is_some() && less.is_conditional();
+            if may_be_granted || more.exceeds(&less) {
+                let extent = match (is_for_next, less.is_possible) {
+                    (_, true) => Extent::Conditions,
+                    (true, false) => Extent::NextVersion,
+                    (false, false) => Extent::Whole,
+                };
+                let is_conditional = more.is_conditional();
+                return Ok(Some(Difference {
+                    extent,
+                    is_conditional,
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether `subject` has gained or lost a use of a touched key through Secrets Manager
+    /// or Parameter Store. Any secret or parameter may then be affected.
+    pub(super) async fn differs_through_services(
+        &mut self,
+        direction: Direction,
+        subject: &Both<Subject>,
+    ) -> Result<bool, Unchecked> {
+        let (touched, catalog) = (self.touched, self.after.call.core.catalog);
+        for arn in &touched.resources {
+            let Some(resource) = self.resource(arn).await? else {
+                continue;
+            };
+            let Some(Resource::Key(key, _)) = &resource.before else {
+                continue;
+            };
+            for service in ["secretsmanager", "ssm"] {
+                let any_context = |name: &str| {
+                    route_values(catalog, Some(service), &key.name.region, name)
+                        .filter(|_| !name.starts_with("kms:encryptioncontext"))
+                };
+                for &action in catalog.needs(service).kms_actions.unwrap_or_default() {
+                    let found =
+                        self.difference(direction, (subject, &resource), action, &any_context);
+                    if found.await?.is_some() {
+                        return Ok(true);
+                    }
+                }
+            }
+        }
+        Ok(false)
+    }
+}
+
+impl<T: Clone> Both<T> {
+    pub(super) fn unchanged(value: T) -> Self {
+        Self {
+            before: Some(value.clone()),
+            after: value,
+        }
+    }
+}
+
+impl Access {
+    /// Returns false only if `other` includes every request that this one does.
+    pub(super) fn exceeds(&self, other: &Self) -> bool {
+        let is_wider = |(own, limits): (&Vec<OpenConditions>, &Vec<OpenConditions>)| {
+            let mut limits = limits.iter();
+            limits.any(|limit| own.iter().all(|own| own.allow_more_than(limit)))
+        };
+        let mut parts = self.conditions.iter().zip(&other.conditions);
+        self.is_possible && (!other.is_possible || parts.any(is_wider))
+    }
+
+    pub(super) fn is_conditional(&self) -> bool {
+        self.conditions.iter().any(|all| !all.is_empty())
+    }
+}
+
+impl Request<'_> {
+    /// Evaluates it for a subject and a resource, unless one of them does not exist.
+    async fn access(
+        self,
+        evaluator: &mut Evaluator<'_>,
+        parties: Option<(&Subject, &Resource)>,
+    ) -> Result<Access, Failure> {
+        let Some((subject, resource)) = parties else {
+            return Ok(Access::default());
+        };
+        let rules = evaluator.rules(resource).await?;
+        let permission = evaluator.permission(subject, &rules, self.action, self.stated);
+        let level = permission.await?;
+        let Some(own) = conditions(evaluator, &level) else {
+            return Ok(Access::default());
+        };
+        let level = match key_need(evaluator, resource, self.action, self.is_for_next)? {
+            Some(need) => {
+                evaluator
+                    .key_use(subject, resource.service(), &need)
+                    .await?
+            }
+            None => Level::Always,
+        };
+        Ok(match conditions(evaluator, &level) {
+            Some(of_key) => Access {
+                is_possible: true,
+                conditions: [own, of_key],
+            },
+            None => Access::default(),
+        })
+    }
+}
+
+/// Returns the conditions of the `level` that `evaluator` has just found, or `None` if it allows
+/// nothing.
+fn conditions(evaluator: &Evaluator<'_>, level: &Level) -> Option<Vec<OpenConditions>> {
+    let noted = evaluator.take_conditions();
+    match level {
+        Level::Never => None,
+        Level::Conditional(_) => Some(noted),
+        Level::Always => Some(Vec::new()),
+    }
+}
+
+/// Returns the call of KMS that `action` makes for the current version of `resource`, or for the
+/// next version of a secret.
+fn key_need(
+    evaluator: &mut Evaluator<'_>,
+    resource: &Resource,
+    action: &'static str,
+    is_for_next: bool,
+) -> Result<Option<KeyNeed>, Failure> {
+    let of_first = |need: &KeyNeed, action| KeyNeed {
+        varying: need.varying,
+        ..KeyNeed::new(action, need.versions.first().cloned(), need.context.clone())
+    };
+    // A snapshot lacks the values of a secret that have been deleted since. The key of the next
+    // version then stands in for theirs.
+    if !is_for_next && let Some(need) = skip_damage(evaluator.need(resource, action))? {
+        return Ok(need.map(|need| of_first(&need, need.action)));
+    }
+    let need = evaluator.need(resource, WRITE_SECRET)?;
+    Ok(need.map(|need| of_first(&need, "kms:Decrypt")))
+}
+
+/// Returns a call by the root of `account`, for the evaluator and the search of the log. It is
+/// neither run nor recorded.
+pub(super) fn root_call<'c>(
+    core: &'c Core,
+    account: AccountId,
+    region: &Region,
+) -> Result<Call<'c>, Failure> {
+    let row = core.catalog.find(&SERVICE, "ListEffectiveAccess");
+    let row = row.ok_or(Cause::Invariant("the catalog lacks an operation"))?;
+    Ok(Call::new(
+        core,
+        &row.op,
+        Caller::root(account, String::new(), region),
+        region.clone(),
+        "",
+        nested::source(SERVICE.name),
+        Input::Json(Json::Null),
+    ))
+}
+
+/// Returns the root, user or role with this unique ID.
+pub(super) fn member(call: &Call<'_>, id: &str) -> Result<Option<Subject>, Failure> {
+    let Some(caller) = caller_with_id(call.core, id, &call.region)? else {
+        return Ok(None);
+    };
+    let mut subject = Subject::of_holder(call, &caller)?;
+    if let Identity::Role(role, _) = &caller.identity
+        && !role.trust.could_allow("sts:TagSession")
+    {
+        subject.tags = Some(role.record.tags.clone());
+    }
+    Ok(Some(subject))
+}
+
+/// Returns what `keep` makes of the records of the caller's account in `table`.
+pub(super) async fn list<R: Record>(
+    call: &Call<'_>,
+    table: Table,
+    keep: impl Fn(R) -> Option<String> + Sync,
+) -> Result<Vec<String>, Unchecked> {
+    let leading = [call.caller.account.as_str().as_bytes()];
+    let read = |after: Option<&Cursor>, limit| {
+        let listed = call.core.records.list::<R>(table, &leading, after, limit)?;
+        Ok(listed.map(&keep))
+    };
+    let listed = scan::page(None, LISTED_MAX, read).await?;
+    match listed.next {
+        None => Ok(listed.records.into_iter().flatten().collect()),
+        Some(_) => Err(Unchecked::TooLarge),
+    }
+}
+
+/// Returns the ARNs of the secrets of the caller's account that have a resource policy.
+pub(super) async fn shared_secrets(call: &Call<'_>) -> Result<Vec<String>, Unchecked> {
+    let shared = |secret: SecretRecord| secret.policy.is_some().then(|| secret.arn());
+    list(call, Table::Secrets, shared).await
+}
+
+/// Names a key, secret, parameter or role in a message to the account of `call`.
+pub(super) fn resource_label(call: &Call<'_>, arn: &str) -> String {
+    let account = arn.split(':').nth(4).and_then(|id| id.parse().ok());
+    if account.is_some_and(|account: AccountId| account != call.caller.account) {
+        return arn.to_owned();
+    }
+    match kind_and_name(arn) {
+        Some((AssetType::Key, id)) => {
+            // The ID still identifies the key, so a failure costs only comfort.
+            let key = key_with_arn(&call.core.records, arn).ok().flatten();
+            let alias = key.and_then(|key| first_alias(call, &key.name).ok().flatten());
+            format!("the key {}", alias.as_deref().unwrap_or(id))
+        }
+        Some((kind, name)) => format!("the {} {name}", kind.as_str()),
+        None => label_of(arn),
+    }
+}
+
+/// Names a subject in a message to the account `own`, which learns only the ID of another account.
+pub(super) fn subject_label(own: AccountId, subject: &Subject) -> String {
+    match subject.kind {
+        Kind::Everyone => "everybody".to_owned(),
+        _ if subject.account != own => format!("account {}", subject.account),
+        Kind::Root => "the root user".to_owned(),
+        Kind::Service => subject.name.clone(),
+        _ => label_of(subject.role_arn().unwrap_or(&subject.name)),
+    }
+}

@@ -1,0 +1,424 @@
+//! Finds the recent callers who lose access by a change that does not name them: a change of a
+//! resource, of a group or of a managed policy.
+//!
+//! The audit log says who has called. If it cannot be searched completely, everybody who had access
+//! counts as a possible caller.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strongroom_audit::cloudtrail::{Filter, Use};
+use strongroom_aws::strongroom::kind_and_name;
+use strongroom_base::UnixMillis;
+use strongroom_base::id::{AccountId, Region};
+use strongroom_core::call::Call;
+use strongroom_core::failure::{Failure, Unreadable, log_failure};
+use strongroom_core::harm::reach::Unchecked;
+use strongroom_core::harm::statements::may_allow_less;
+use strongroom_core::harm::{NAMES_SHOWN_MAX, enumerate};
+use strongroom_core::identity::documents_of_group;
+use strongroom_core::storage::records::{GroupRecord, RoleRecord, UserRecord};
+use strongroom_core::storage::repository::EntityName;
+use strongroom_core::unsealed::Core;
+use strongroom_policy::{Grammar, Policy};
+use strongroom_service_cloudtrail::search::recent_uses;
+use strongroom_store::Table;
+
+use super::comparison::{
+    Both, Comparison, Direction, Extent, list, resource_label, root_call, shared_secrets,
+    subject_label,
+};
+use super::touched::holds_any;
+use crate::access::routes::route_values;
+use crate::access::subject::{Kind, Subject};
+use crate::allow::rights::{calls_on, uses_of};
+use crate::explain::Resource;
+
+/// A caller is recent for this many days.
+const RECENT_DAYS: i64 = 7;
+const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
+/// Up to this number of principals, the log is searched for each. Otherwise it is read whole.
+const SEARCHES_MAX: usize = 16;
+
+/// The lost actions, by the extent of the loss, the ARN of the resource and the label of the caller.
+type Found = BTreeMap<(Extent, String), BTreeMap<String, BTreeSet<&'static str>>>;
+
+#[derive(Default)]
+pub(super) struct Losses {
+    recent: Found,
+    /// The losses of those who may or may not have called.
+    possible: Found,
+}
+
+impl Losses {
+    /// Searches the logs of the running server `core` for the days before the change at `time`.
+    /// Keeps what it has found, even if it does not finish.
+    pub(super) async fn find(
+        &mut self,
+        comparison: &mut Comparison<'_>,
+        core: &Core,
+        time: UnixMillis,
+    ) -> Result<(), Unchecked> {
+        let own = comparison.after.call.caller.account;
+        let holders = holders(comparison).await?;
+        let start = UnixMillis(time.0.saturating_sub(RECENT_DAYS * DAY_MILLIS));
+        for (region, filter) in searches(comparison, &holders).await? {
+            let call = root_call(core, own, &region)?;
+            let found = recent_uses(&call, filter, start).await;
+            let found = found.inspect_err(|failure| log_failure(failure, "", call.op.name));
+            let (mut uses, is_complete) = match found {
+                Ok(found) => (found.uses, found.is_complete),
+                Err(_) => (Vec::new(), false),
+            };
+            uses.retain(|used| holders.is_empty() || holders.contains(&used.principal_id));
+            let reads = possible_reads(comparison, &uses).await?;
+            uses.extend(reads);
+            self.add_uses(comparison, &uses).await?;
+            if !is_complete {
+                return self.add_everybody(comparison, holders).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_uses(
+        &mut self,
+        comparison: &mut Comparison<'_>,
+        uses: &[Use],
+    ) -> Result<(), Unchecked> {
+        let (call, touched) = (comparison.after.call, comparison.touched);
+        let mut by_resource: BTreeMap<&str, Vec<&Use>> = BTreeMap::new();
+        for used in uses {
+            let arn = match &used.through {
+                None => &used.resource,
+                Some(served) if touched.resources.contains(&used.resource) => served,
+                // The call on the secret or parameter has an event of its own.
+                Some(_) => continue,
+            };
+            by_resource.entry(arn).or_default().push(used);
+        }
+        for (arn, uses) in by_resource {
+            let Some(resource) = comparison.resource(arn).await? else {
+                continue;
+            };
+            let others = comparison.others(&resource).await?;
+            for used in uses {
+                let foreign = foreign_account(call, used);
+                let member = match foreign {
+                    Some(_) => None,
+                    None => comparison.member(&used.principal_id).await?,
+                };
+                let service = used
+                    .service
+                    .as_deref()
+                    .and_then(|name| name.split('.').next());
+                let region = resource.after.region(call);
+                // The log shows the route of a call on a key only to the caller's own account.
+                let has_route = member.is_some() && matches!(resource.after, Resource::Key(..));
+                let stated = |name: &str| {
+                    route_values(call.core.catalog, service, region, name).filter(|_| has_route)
+                };
+                let mut subjects = callers_among(&others, used, foreign);
+                subjects.extend(&member);
+                for subject in subjects {
+                    let label = match foreign {
+                        Some(account) => format!("account {account}"),
+                        None => subject_label(call.caller.account, &subject.after),
+                    };
+                    for action in actions_of(used, arn) {
+                        let parties = (subject, &resource);
+                        let loss = comparison.difference(Direction::Loss, parties, action, &stated);
+                        if let Some(loss) = loss.await? {
+                            add(&mut self.recent, (loss.extent, arn), &label, action);
+                        }
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the losses of the `holders`, or of everybody if there are none.
+    async fn add_everybody(
+        &mut self,
+        comparison: &mut Comparison<'_>,
+        holders: BTreeSet<String>,
+    ) -> Result<(), Unchecked> {
+        let (call, is_of_holders) = (comparison.after.call, !holders.is_empty());
+        let affected = comparison.affected().await?;
+        let mut ids = holders;
+        if !is_of_holders {
+            for arn in &*affected {
+                let Some(resource) = comparison.resource(arn).await? else {
+                    continue;
+                };
+                for subject in &comparison.others(&resource).await? {
+                    self.add_possible(comparison, subject, arn).await?;
+                }
+            }
+            ids.insert(call.caller.account.to_string());
+            ids.extend(list(call, Table::Users, |user: UserRecord| Some(user.entity.id)).await?);
+            ids.extend(list(call, Table::Roles, |role: RoleRecord| Some(role.entity.id)).await?);
+        }
+        for id in &ids {
+            let Some(subject) = comparison.member(id).await? else {
+                continue;
+            };
+            let arns = match is_of_holders
+                || comparison
+                    .differs_through_services(Direction::Loss, &subject)
+                    .await?
+            {
+                true => comparison.everything().await?,
+                false => comparison.affected().await?,
+            };
+            for arn in &*arns {
+                self.add_possible(comparison, &subject, arn).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_possible(
+        &mut self,
+        comparison: &mut Comparison<'_>,
+        subject: &Both<Subject>,
+        arn: &str,
+    ) -> Result<(), Unchecked> {
+        let label = subject_label(comparison.after.call.caller.account, &subject.after);
+        let is_known = |extent| {
+            let callers = self.recent.get(&(extent, arn.to_owned()));
+            callers.is_some_and(|callers| callers.contains_key(&label))
+        };
+        let extents = [Extent::Whole, Extent::Conditions, Extent::NextVersion];
+        let is_reported = extents.into_iter().any(is_known);
+        let (Some((kind, _)), false) = (kind_and_name(arn), is_reported) else {
+            return Ok(());
+        };
+        let Some(resource) = comparison.resource(arn).await? else {
+            return Ok(());
+        };
+        for action in uses_of(kind) {
+            let parties = (subject, &resource);
+            let loss = comparison.difference(Direction::Loss, parties, action, &|_| None);
+            if let Some(loss) = loss.await? {
+                add(&mut self.possible, (loss.extent, arn), &label, action);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn resources(&self) -> BTreeSet<String> {
+        let all = self.recent.keys().chain(self.possible.keys());
+        all.map(|(_, arn)| arn.clone()).collect()
+    }
+
+    /// Describes the losses to the account of `call`.
+    pub(super) fn sentence(&self, call: &Call<'_>) -> Option<String> {
+        let recent = describe(call, &self.recent).map(|losses| {
+            format!(
+                "The change takes access from callers of the last {RECENT_DAYS} days: {losses}."
+            )
+        });
+        let possible = describe(call, &self.possible).map(|losses| {
+            format!(
+                "The change takes access from possible callers: {losses}. Whether they have called \
+                 could not be checked, because the audit log is too long or incomplete."
+            )
+        });
+        let all = recent.into_iter().chain(possible);
+        all.reduce(|first, second| format!("{first} {second}"))
+    }
+}
+
+fn add(found: &mut Found, (extent, arn): (Extent, &str), caller: &str, action: &'static str) {
+    let callers = found.entry((extent, arn.to_owned())).or_default();
+    callers.entry(caller.to_owned()).or_default().insert(action);
+}
+
+fn describe(call: &Call<'_>, found: &Found) -> Option<String> {
+    let mut groups: BTreeMap<_, Vec<&String>> = BTreeMap::new();
+    for (loss, callers) in found {
+        for (caller, actions) in callers {
+            groups.entry((loss, actions)).or_default().push(caller);
+        }
+    }
+    let parts = groups.iter().map(|(((extent, arn), actions), callers)| {
+        let (who, resource) = (enumerate(callers), resource_label(call, arn));
+        let actions = enumerate(*actions);
+        match extent {
+            Extent::Whole => format!("{who} can no longer call {actions} on {resource}"),
+            Extent::Conditions => {
+                format!("{who} must meet new conditions to call {actions} on {resource}")
+            }
+            Extent::NextVersion => {
+                format!("{who} will be unable to decrypt the next version of {resource}")
+            }
+        }
+    });
+    let mut parts = Vec::from_iter(parts.take(NAMES_SHOWN_MAX));
+    parts.first()?;
+    parts.extend((groups.len() > NAMES_SHOWN_MAX).then(|| "and more".to_owned()));
+    Some(parts.join("; "))
+}
+
+/// Returns the account that has made the call `used`, unless it is that of `call`.
+fn foreign_account(call: &Call<'_>, used: &Use) -> Option<AccountId> {
+    let account = used.principal_id.parse::<AccountId>().ok();
+    account.filter(|account| *account != call.caller.account)
+}
+
+/// The log does not show for which secret another account has decrypted with a touched key.
+/// Returns each such call among `uses` once for every secret that it can have served.
+async fn possible_reads(
+    comparison: &mut Comparison<'_>,
+    uses: &[Use],
+) -> Result<Vec<Use>, Unchecked> {
+    let (call, touched) = (comparison.after.call, comparison.touched);
+    let mut decryptions = uses.to_vec();
+    decryptions.retain(|used| {
+        used.action == "kms:Decrypt"
+            && touched.resources.contains(&used.resource)
+            && foreign_account(call, used).is_some()
+    });
+    let mut reads = Vec::new();
+    if decryptions.is_empty() {
+        return Ok(reads);
+    }
+    for secret in shared_secrets(call).await? {
+        comparison.budget.spend(decryptions.len()).await?;
+        for used in &decryptions {
+            reads.push(Use {
+                through: Some(secret.clone()),
+                ..used.clone()
+            });
+        }
+    }
+    Ok(reads)
+}
+
+/// Returns the subjects among `others` that can have made the call `used`, whose account may be a
+/// `foreign` one.
+fn callers_among<'o>(
+    others: &'o [Both<Subject>],
+    used: &Use,
+    foreign: Option<AccountId>,
+) -> Vec<&'o Both<Subject>> {
+    let select = |test: &dyn Fn(&Subject) -> bool| {
+        Vec::from_iter(others.iter().filter(|other| test(&other.after)))
+    };
+    let Some(account) = foreign else {
+        return select(&|other| other.principal_arn.as_ref() == Some(&used.principal));
+    };
+    let mut named = select(&|other| other.account == account);
+    if named.is_empty() {
+        named = select(&|other| other.kind == Kind::Everyone);
+    }
+    named
+}
+
+/// Returns the actions on the resource `arn` that the call `used` can stand for.
+fn actions_of(used: &Use, arn: &str) -> Vec<&'static str> {
+    let all = kind_and_name(arn).map_or_else(BTreeSet::new, |(kind, _)| calls_on(kind));
+    let is_meant = |action: &&str| {
+        let (_, operation) = action.split_once(':').unwrap_or_default();
+        match (&used.through, used.action.as_str()) {
+            (None, called) => called == *action,
+            (Some(_), "kms:Decrypt") => operation.starts_with("Get"),
+            (Some(_), _) => matches!(operation, "PutParameter" | "PutSecretValue"),
+        }
+    };
+    all.into_iter().filter(is_meant).collect()
+}
+
+/// Returns the searches of the log that find the callers whom the change can have affected.
+async fn searches(
+    comparison: &mut Comparison<'_>,
+    holders: &BTreeSet<String>,
+) -> Result<Vec<(Region, Filter)>, Unchecked> {
+    let region_of = |arn: &String| arn.split(':').nth(3)?.parse::<Region>().ok();
+    let (touched, mut searches) = (comparison.touched, Vec::new());
+    for arn in &touched.resources {
+        // Neither a new grant nor a new resource takes anything.
+        let resource = comparison.resource(arn).await?;
+        if touched.grantee.is_none() && resource.is_some_and(|both| both.before.is_some()) {
+            let filter = Filter {
+                resource: Some(arn.clone()),
+                ..Filter::default()
+            };
+            searches.extend(region_of(arn).map(|region| (region, filter)));
+        }
+    }
+    if holders.is_empty() {
+        return Ok(searches);
+    }
+    let principals = match holders.len() <= SEARCHES_MAX {
+        true => Vec::from_iter(holders.iter().cloned().map(Some)),
+        false => vec![None],
+    };
+    let everything = comparison.everything().await?;
+    let mut regions = BTreeSet::from_iter(everything.iter().filter_map(region_of));
+    regions.insert(comparison.after.call.region.clone());
+    for region in &regions {
+        for principal in &principals {
+            let filter = Filter {
+                principal: principal.clone(),
+                ..Filter::default()
+            };
+            searches.push((region.clone(), filter));
+        }
+    }
+    Ok(searches)
+}
+
+/// Returns the unique IDs of the users and roles whose groups or managed policies may allow less.
+async fn holders(comparison: &Comparison<'_>) -> Result<BTreeSet<String>, Unchecked> {
+    let (before, after) = (comparison.before.call, comparison.after.call);
+    let (mut groups, mut policies) = (Vec::new(), Vec::new());
+    for id in &comparison.touched.groups {
+        if may_allow_less(&group_policies(before, id)?, &group_policies(after, id)?) {
+            groups.push(id.clone());
+        }
+    }
+    for name in &comparison.touched.policies {
+        if may_allow_less(
+            &managed_policy(before, name)?,
+            &managed_policy(after, name)?,
+        ) {
+            policies.push(name.clone());
+        }
+    }
+    let mut ids = BTreeSet::new();
+    if !policies.is_empty() {
+        let group = |it: GroupRecord| holds_any(&it.policies, &policies).then_some(it.entity.id);
+        let role = |it: RoleRecord| holds_any(&it.policies, &policies).then_some(it.entity.id);
+        groups.extend(list(after, Table::Groups, group).await?);
+        ids.extend(list(after, Table::Roles, role).await?);
+    }
+    if !groups.is_empty() || !policies.is_empty() {
+        let user = |user: UserRecord| {
+            let is_member = user.group_ids.iter().any(|id| groups.contains(id));
+            (is_member || holds_any(&user.policies, &policies)).then_some(user.entity.id)
+        };
+        ids.extend(list(after, Table::Users, user).await?);
+    }
+    Ok(ids)
+}
+
+fn group_policies(call: &Call<'_>, id: &str) -> Result<Vec<Policy>, Failure> {
+    let records = &call.core.records;
+    let group = records.group_with_id(id)?.ok_or(Unreadable)?;
+    let documents = documents_of_group(records, &call.caller, &group)?.identity;
+    documents
+        .iter()
+        .map(|document| parse(&document.text))
+        .collect()
+}
+
+fn managed_policy(call: &Call<'_>, name: &EntityName) -> Result<[Policy; 1], Failure> {
+    let policy = call.core.records.managed_policy(name)?.ok_or(Unreadable)?;
+    Ok([parse(policy.record.document().ok_or(Unreadable)?)?])
+}
+
+fn parse(document: &str) -> Result<Policy, Failure> {
+    Ok(Policy::parse_stored(document, Grammar::Identity).map_err(|_| Unreadable)?)
+}

@@ -1,0 +1,116 @@
+//! Reads from the rows of a change which resources and identities it concerns. The judgement never
+//! asks which operation has written them.
+
+use std::collections::BTreeSet;
+
+use strongroom_base::id::AccountId;
+use strongroom_core::failure::Unreadable;
+use strongroom_core::storage::key::KeyName;
+use strongroom_core::storage::records::{
+    GrantParty, GrantRecord, GroupRecord, ManagedPolicyRecord, PoliciesRecord, PolicyReference,
+    Record, RoleRecord,
+};
+use strongroom_core::storage::repository::EntityName;
+use strongroom_core::storage::repository::snapshots::{RowChange, Side};
+use strongroom_service_secretsmanager::records::secrets::SecretRecord;
+use strongroom_service_ssm::queries::PARAMETERS;
+use strongroom_service_ssm::records::ParameterRecord;
+use strongroom_store::Table;
+
+/// The tables whose rows are named by an account, a Region and the ID of a key.
+const KEY_TABLES: [Table; 4] = [
+    Table::Grants,
+    Table::KeyAliases,
+    Table::Keys,
+    Table::Policies,
+];
+
+/// The parts of one account that a change has written. Users are missing: no outsider can become
+/// one, and a change of a user names whoever loses access by it.
+#[derive(Default)]
+pub(super) struct Touched {
+    /// The ARNs of keys, secrets and parameters.
+    pub resources: BTreeSet<String>,
+    /// The name of an alias that now names another key.
+    pub moved_alias: Option<String>,
+    /// The grantee of a new grant.
+    pub grantee: Option<GrantParty>,
+    pub roles: Vec<EntityName>,
+    /// The unique IDs of the groups with members whose policies have changed.
+    pub groups: Vec<String>,
+    /// The managed policies in use whose document has changed.
+    pub policies: Vec<EntityName>,
+}
+
+impl Touched {
+    pub(super) fn of(owner: AccountId, rows: &[RowChange]) -> Result<Self, Unreadable> {
+        let mut touched = Self::default();
+        for row in rows {
+            if row.component(0) == Some(owner.as_str()) {
+                touched.add(owner, row)?;
+            }
+        }
+        Ok(touched)
+    }
+
+    fn add(&mut self, owner: AccountId, row: &RowChange) -> Result<(), Unreadable> {
+        if KEY_TABLES.into_iter().any(|table| row.is_in(table)) {
+            let part = |index| row.component(index).ok_or(Unreadable);
+            let key = KeyName {
+                account: owner,
+                region: part(1)?.parse().map_err(|_| Unreadable)?,
+                id: part(2)?.parse().map_err(|_| Unreadable)?,
+            };
+            self.resources.insert(key.arn());
+        }
+        if row.is_in(Table::Aliases) && row.record(Side::Before).is_some() {
+            self.moved_alias = row
+                .record(Side::After)
+                .and(row.component(2))
+                .map(str::to_owned);
+        }
+        if let [_, Some(secret)] = read::<SecretRecord>(row, Table::Secrets)? {
+            self.resources.insert(secret.arn());
+        }
+        if let [_, Some(parameter)] = read::<ParameterRecord>(row, PARAMETERS)? {
+            self.resources.insert(parameter.name.arn());
+        }
+        if let [_, Some(grant)] = read::<GrantRecord>(row, Table::Grants)? {
+            self.grantee = Some(grant.terms.grantee);
+        }
+        if let [_, Some(role)] = read::<RoleRecord>(row, Table::Roles)? {
+            self.roles.push(role.entity.name());
+        }
+        if let [Some(old), Some(new)] = read::<GroupRecord>(row, Table::Groups)?
+            && old.policies != new.policies
+            && new.users > 0
+        {
+            self.groups.push(new.entity.id);
+        }
+        if let [Some(old), Some(new)] = read::<ManagedPolicyRecord>(row, Table::ManagedPolicies)?
+            && old.document() != new.document()
+            && (new.attachments > 0 || new.boundaries > 0)
+        {
+            self.policies.push(new.entity.name());
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether one of the managed policies `names` is attached in `policies`, or their boundary.
+pub(super) fn holds_any(policies: &PoliciesRecord, names: &[EntityName]) -> bool {
+    let mut references = policies.attached.iter().chain(&policies.boundary);
+    references.any(|reference| {
+        matches!(reference, PolicyReference::Customer(held)
+            if names.iter().any(|name| name.as_str().eq_ignore_ascii_case(held)))
+    })
+}
+
+/// Returns the records of `row` before and after the change, if it belongs to `table`.
+fn read<R: Record>(row: &RowChange, table: Table) -> Result<[Option<R>; 2], Unreadable> {
+    let decode = |side| {
+        let bytes = row.is_in(table).then(|| row.record(side)).flatten();
+        bytes.map(|bytes| R::from_bytes(&bytes)).transpose()
+    };
+    Ok([decode(Side::Before)?, decode(Side::After)?])
+}
