@@ -101,6 +101,7 @@ const ROWS: &[Row] = &[
     Row::asked("audit-history", audit::history),
     Row::asked("client", client::measure),
     Row::asked("console-access", console::measure_access),
+    Row::asked("console-pages", console::measure_pages),
     Row::asked("key-replace", key_replace::measure),
     Row::asked("kmip", kmip::measure),
     Row::asked("notifications", notifications::measure),
