@@ -100,7 +100,7 @@ def test_the_refusal_for_an_owner_s_edited_policy_says_how_to_end_the_shares(me:
     me.run("allow dave --secret billing/db", **settings(me, "lead"))
     edit_policy(me, "user", "lead")
     refusal = me.refused("revoke lead --secret billing/*")
-    assert "delete that policy" in refusal and "with --revoke-shared" in refusal
+    assert "delete that policy" in refusal and "together with the shares" in refusal
     me.client("iam").delete_user_policy(UserName="lead", PolicyName="strongroom-access")
     me.run("revoke lead --secret billing/* --revoke-shared")
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))

@@ -12,7 +12,7 @@ mod uses;
 
 use serde_json::Value;
 use strongroom_aws::shape::{self, Shape};
-use strongroom_aws::strongroom::{LOCKOUT_REFUSAL, Text, TextList};
+use strongroom_aws::strongroom::{FUTURE_REMEDY, LOCKOUT_REFUSAL, SHARES_REMEDY, Text, TextList};
 use strongroom_http_client::RequestError;
 
 use crate::api_client::{ApiClient, Asked, unexpected};
@@ -32,6 +32,13 @@ pub(super) fn call<Response: Shape>(
         Err(RequestError::Refused { message, .. }) if message.starts_with(LOCKOUT_REFUSAL) => {
             let command = "strongroom user add NAME --administrator";
             Err(format!("{}\n  to add one: {command}", printable(&message)).into())
+        }
+        Err(RequestError::Refused { message, .. }) if message.ends_with(FUTURE_REMEDY) => {
+            Err(format!("{}\n  to do so, pass --future", printable(&message)).into())
+        }
+        Err(RequestError::Refused { message, .. }) if message.contains(SHARES_REMEDY) => {
+            let options = "--revoke-shared or --hand-over-to NAME";
+            Err(format!("{}\n  pass {options}", printable(&message)).into())
         }
         // These messages include their remedy.
         Err(RequestError::Refused { code, message })

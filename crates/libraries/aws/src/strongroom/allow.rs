@@ -9,6 +9,12 @@ use super::{
 use crate::time::iso8601;
 use crate::{boolean, enumeration, integer, list, structure, text};
 
+/// Ends the refusal of an unknown name. Each client adds its own way to set `Future`.
+pub const FUTURE_REMEDY: &str = " If it is yet to be created, give access to it in advance.";
+/// A part of the refusal of a change that lacks `Shares`. Each client adds its own way to choose.
+pub const SHARES_REMEDY: &str =
+    "Choose whether to revoke that too, or to make another owner responsible for it.";
+
 boolean!(Switch);
 integer!(AccessSeconds, 1..=315_360_000);
 integer!(RecordCount);

@@ -322,7 +322,7 @@ impl Scope {
                         asset.name
                     )),
                     Relation::Replica if is_giving => notes.push(format!(
-                        "The replicas of {name} have permissions of their own. Repeat this with each --region."
+                        "The replicas of {name} have permissions of their own. Repeat this in each of their Regions."
                     )),
                     _ => {}
                 }

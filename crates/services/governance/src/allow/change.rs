@@ -4,8 +4,9 @@ mod narrowing;
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
-    AllowAccessRequest, AssetList, AssetType, ChangeAccessResponse, HeldPermissionList, HolderType,
-    PermissionLevel, PrincipalName, RevokeAccessRequest, SharesChoice, Switch,
+    AllowAccessRequest, AssetList, AssetType, ChangeAccessResponse, FUTURE_REMEDY,
+    HeldPermissionList, HolderType, PermissionLevel, PrincipalName, RevokeAccessRequest,
+    SharesChoice, Switch,
 };
 use strongroom_base::UnixMillis;
 use strongroom_core::access::authorize::{Authorized, Operation, Target};
@@ -77,9 +78,7 @@ impl Operation for AllowAccess {
                 scope.require_known(call, "").await?;
                 require_supported(&scope, right)?;
             } else if !is_on(input.is_future) {
-                scope
-                    .require_known(call, " If it is yet to be created, pass --future.")
-                    .await?;
+                scope.require_known(call, FUTURE_REMEDY).await?;
             }
             change.add(&scope, right, end).await?;
             selections.push((scope, vec![right]));

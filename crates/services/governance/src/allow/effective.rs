@@ -191,7 +191,7 @@ impl Page<'_> {
             self.note_sessions(About::Principal(&holder.entity().id))
                 .await?;
             self.notes.insert(format!(
-                "The list covers only this account's resources in {}. Pass --region for another Region.",
+                "The list covers only this account's resources in {}. Each other Region has a list of its own.",
                 call.region
             ));
             let roles = Holder::all(call, HolderType::Role).await?;

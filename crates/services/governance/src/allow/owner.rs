@@ -129,7 +129,7 @@ impl<'o> Owner<'o> {
             };
             if let Some(own) = longest.end.filter(|_| !longest.lasts_until(end)) {
                 return Err(refusal(&format!(
-                    "Your own '{}' on {name} ends at {}. Pass --for with a shorter time.",
+                    "Your own '{}' on {name} ends at {}. Choose a shorter time.",
                     needed.level.as_str(),
                     iso8601(own)
                 )));

@@ -25,8 +25,8 @@ pub(super) const SHARED_BY: &str = "SharedBy";
 /// because a share would then outlast its owner.
 pub(super) const EDITED_REMEDY: &str = "Undo the edit, and put any statements that you added into a \
     policy with another name. If you cannot, delete that policy, which ends all its permissions. \
-    That ends nothing that its holder has shared: run `strongroom revoke` with --revoke-shared for each \
-    resource that it names. `strongroom access --unused 1d` lists the shares that remain.";
+    That ends nothing that its holder has shared: revoke its access to each resource that it names, \
+    together with the shares. A review of unused access lists the shares that remain.";
 
 /// A right on the resources whose ARNs match a pattern.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

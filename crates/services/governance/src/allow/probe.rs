@@ -176,7 +176,7 @@ impl<'a> Actor<'a> {
         if action == SHARE && !Given::to(self.call, &self.caller)?.iter().any(is_owned) {
             let (level, reason) = (
                 Level::Never,
-                "only `allow --share` makes an owner".to_owned(),
+                "only the level 'share' makes an owner".to_owned(),
             );
             return Ok(Answer { level, reason });
         }

@@ -36,7 +36,7 @@ pub(super) async fn omissions(iam: &Iam<'_>, scope: &Scope) -> Result<Vec<String
             false => "one that you may not share",
         });
     let note = format!(
-        "The list omits related keys, which have permissions of their own: {}. Check each with `strongroom access --key ID`.",
+        "The list omits related keys, which have permissions of their own: {}. Review the access to each of them.",
         enumerate(BTreeSet::from_iter(names))
     );
     remarks.notes.extend(found.first().map(|_| note));
@@ -79,7 +79,7 @@ pub(super) async fn find(
         }
         match former.gap {
             Some(HistoryGap::LastMove) => remarks.problems.push(format!(
-                "The audit log lacks the last move of {name}, so its former key is unknown. Check that key with `strongroom access --key`."
+                "The audit log lacks the last move of {name}, so its former key is unknown. Review the access to that key."
             )),
             Some(HistoryGap::Earlier) => remarks.notes.push(format!(
                 "The audit log lacks a part of the history of {name}, so a key that it named then may not have been checked."

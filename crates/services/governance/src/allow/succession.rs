@@ -5,7 +5,9 @@
 //! that fails in between therefore leaves none without an owner, and can be repeated.
 
 use strongroom_aws::error::KmsException;
-use strongroom_aws::strongroom::{HeldPermission, HeldPermissionList, HolderType, SharesChoice};
+use strongroom_aws::strongroom::{
+    HeldPermission, HeldPermissionList, HolderType, SHARES_REMEDY, SharesChoice,
+};
 use strongroom_base::UnixMillis;
 use strongroom_core::failure::{Failure, refuse_with};
 use strongroom_core::threads::aside::aside;
@@ -221,8 +223,8 @@ impl<'s> Succession<'s> {
         AccessPolicy::parse(text).map(Some).ok_or_else(|| {
             let message = format!(
                 "The inline policy {ACCESS_POLICY} of {} has a share of this owner, but was edited by \
-                 hand, so nothing was changed, and --revoke-shared cannot end that share. \
-                 {EDITED_REMEDY} Then run this command again.",
+                 hand, so nothing was changed, and that share cannot be revoked. \
+                 {EDITED_REMEDY} Then repeat this change.",
                 holder.label()
             );
             refuse_with(KmsException::Conflict, message)
@@ -327,8 +329,7 @@ fn missing_choice(shares: &[HeldPermission]) -> Failure {
     let more = shares.len().saturating_sub(NAMED_MAX);
     let all = named.chain((more > 0).then(|| format!("{more} more")));
     let message = format!(
-        "This ends the ownership of someone who has shared {}. Pass --revoke-shared to revoke that \
-         too, or --hand-over-to NAME to make another owner responsible for it. Nothing was changed.",
+        "This ends the ownership of someone who has shared {}. {SHARES_REMEDY} Nothing was changed.",
         Vec::from_iter(all).join(", ")
     );
     refuse_with(KmsException::Conflict, message)

@@ -462,7 +462,7 @@ impl Posed {
                 Some("the call also needs secretsmanager:GetSecretValue on the secret".to_owned())
             }
             (_, "strongroom:ShareAccess") => Some(
-                "the principal also needs a permission from `strongroom allow --share`".to_owned(),
+                "the principal also needs an administrator to give it the level 'share'".to_owned(),
             ),
             (_, "ssm:PutParameter") => {
                 Some("a SecureString also needs permission to use its KMS key".to_owned())

@@ -656,7 +656,7 @@ async fn no_ownership_ends_without_a_choice_about_its_shares() {
             let (team, mut input) = (with_shared_secret().await, input.clone());
             let (root, is_kept) = (team.bench.root(), choice.get("HandOverTo").is_some());
             let refusal = team.call(&root, operation, input.clone()).await;
-            check(&refusal.unwrap_err(), "--revoke-shared");
+            check(&refusal.unwrap_err(), "Choose whether to revoke that too");
             input["Shares"] = choice;
             if is_kept {
                 team.give("heir", "secret shop/*", "read share", Some(HOUR))

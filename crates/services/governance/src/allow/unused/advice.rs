@@ -114,7 +114,7 @@ impl Entry {
                 name: elsewhere
                     .map_or_else(|| name.clone(), |region| format!("{name} in {region}")),
                 exemption: elsewhere
-                    .map(|_| "pass that Region with --region")
+                    .map(|_| "review it in that Region")
                     .or(source.exemption())
                     .map(str::to_owned),
                 source,
