@@ -121,6 +121,17 @@ def test_three_people_approve_a_change_as_the_guide_says(clinic: Clinic) -> None
         assert part in logged
 
 
+def test_a_share_succeeds_once_the_user_has_renamed_their_key_with_that_label(clinic: Clinic) -> None:
+    clinic.create_key("taken")
+    clinic.do("carol", "cloudhsm key generate-symmetric aes --label taken --key-length-bytes 32")
+    share = "cloudhsm key share --filter attr.label=taken --username carol --role crypto-user"
+    clinic.do("alice", f"{share} --request share.request")
+    clinic.approve("share.request", "alice", "bob")
+    assert "rename it with key set-attribute" in clinic.do("alice", f"{share} --approval share.request", status=1)
+    clinic.do("carol", "cloudhsm key set-attribute --filter attr.label=taken --name label --value own")
+    clinic.do("alice", f"{share} --approval share.request")
+
+
 def test_an_approver_signs_only_a_sound_request_with_the_right_passphrase(clinic: Clinic) -> None:
     key = clinic.folder / "alice/strongroom/approver.key"
     assert key.stat().st_mode & 0o777 == 0o600

@@ -189,6 +189,9 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ArgumentsBad) => {
             "This user owns the key: name another crypto user"
         }
+        (api::ShareKey::NUMBER, ErrorCode::KeyNameInUse) => {
+            "The user in this command already finds another key with this key's label or ID, and one of the two has a quorum: have the owner of one key rename it with key set-attribute, preferably the key without a quorum, and repeat this command"
+        }
         (api::ShareKey::NUMBER, ErrorCode::DeviceMemory) => {
             "A key can be shared with at most 64 users"
         }

@@ -48,11 +48,11 @@ fn is_ambiguous(user: u32, number: u32, one: &Object, other: &Object) -> bool {
 fn passes_for(user: u32, other: &Object, guarded: &Object) -> bool {
     let is_rival = match other.class() {
         class::PRIVATE_KEY | class::SECRET_KEY => true,
-        // The HSM computes this attribute from the key itself, so no template can forge it.
+        // The HSM computes this attribute from the key itself, so no template can forge it. A secret
+        // key has none, so every public key is its rival.
         class::PUBLIC_KEY => {
             let own = guarded.attributes().get(cka::PUBLIC_KEY_INFO);
-            guarded.class() == class::PRIVATE_KEY
-                && other.attributes().get(cka::PUBLIC_KEY_INFO) != own
+            other.attributes().get(cka::PUBLIC_KEY_INFO) != own
         }
         _ => false,
     };

@@ -754,6 +754,18 @@ fn only_its_own_public_key_has_the_name_of_a_private_key_with_a_quorum() {
 }
 
 #[test]
+fn no_public_key_has_the_name_of_a_secret_key_with_a_quorum() {
+    for number in [cka::LABEL, cka::ID] {
+        let mut cluster = Cluster::with_users(1);
+        let [alice, carol] = ["alice", "carol"].map(|name| cluster.log_in(name));
+        cluster.generate_key(&alice, managed_key(b"bob").bytes(number, b"kek"));
+        let public = token_key().bytes(number, b"kek");
+        let refused = generate_pair(&mut cluster, &carol, public, &token_key());
+        assert_eq!(refused.err(), Some(ErrorCode::KeyNameInUse));
+    }
+}
+
+#[test]
 fn of_two_simultaneous_keys_only_one_gets_the_name_of_a_key_with_a_quorum() {
     let guarded = generate_key(managed_key(b"bob").bytes(cka::LABEL, b"records"));
     let plain = generate_key(token_key().bytes(cka::LABEL, b"records"));
