@@ -309,8 +309,3 @@ fn pkcs8_length(key: Attributes<'_>, bytes: usize) -> u64 {
     let algorithm = der::sequence(&[&[0; 9], key.get(cka::EC_PARAMS).unwrap_or_default()]);
     der::sequence(&[&version, &algorithm, &private]).len() as u64
 }
-
-/// Formats a key's handle as AWS does.
-pub(super) fn reference(handle: u64) -> String {
-    format!("0x{handle:016x}")
-}

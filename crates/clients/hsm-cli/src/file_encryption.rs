@@ -6,11 +6,12 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use strongroom_base::id::key_reference;
 use strongroom_base::{Env, Secret};
 use strongroom_key_protocol::application::{self as api, DATA_LENGTH_MAX, Purpose};
 use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 
-use super::attributes::{parse_number, reference};
+use super::attributes::parse_number;
 use super::connection::Connection;
 use super::files;
 use super::response::{CommandError, CommandResult, Response};
@@ -108,7 +109,7 @@ impl Arguments {
     ) -> CommandResult {
         files::write_with(&self.output_file, fill)?;
         Response::success(&OutputFile {
-            key_reference: reference(self.key_reference),
+            key_reference: key_reference(self.key_reference),
             output_file: self.output_file.display().to_string(),
         })
     }

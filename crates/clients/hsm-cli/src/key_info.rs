@@ -2,10 +2,11 @@
 
 use serde::Serialize;
 use strongroom_base::hex;
+use strongroom_base::id::key_reference;
 use strongroom_key_protocol::application::{self as api, Object};
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
 
-use super::attributes::{self, KeyAttributes, reference};
+use super::attributes::{self, KeyAttributes};
 use super::connection::Connection;
 use super::response::CommandError;
 use crate::output;
@@ -47,7 +48,7 @@ impl Key {
     /// Describes a key with its attributes, users and quorum values.
     pub(super) fn detailed(connection: &Connection, key: &Object) -> Result<Self, CommandError> {
         Ok(Self {
-            key_reference: reference(key.handle),
+            key_reference: key_reference(key.handle),
             key_info: Some(key_info(connection, key)?),
             attributes: attributes::display(Attributes::from_encoded(&key.attributes)),
         })
@@ -68,7 +69,7 @@ impl Key {
     /// Describes a key for an admin, who sees only whether it is trusted.
     pub(super) fn for_admin(key: &api::Key) -> Self {
         Self {
-            key_reference: reference(key.handle),
+            key_reference: key_reference(key.handle),
             key_info: None,
             attributes: KeyAttributes::trusted(key.is_trusted),
         }
@@ -77,7 +78,7 @@ impl Key {
     /// Describes a key by its reference and label.
     pub(super) fn brief(key: &Object) -> Self {
         Self {
-            key_reference: reference(key.handle),
+            key_reference: key_reference(key.handle),
             key_info: None,
             attributes: attributes::display(Attributes::from_encoded(&key.attributes)).label(),
         }

@@ -4,12 +4,12 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use strongroom_base::id::key_reference;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application as api;
 
 use super::approvals::Approval;
 use super::arguments::find_handle;
-use super::attributes::reference;
 use super::filter::Condition;
 use super::response::{CommandError, CommandResult, Response};
 use super::session::Session;
@@ -240,7 +240,7 @@ fn list(session: &mut Session) -> CommandResult {
             });
             continue;
         }
-        let key = reference(token.key);
+        let key = key_reference(token.key);
         let known = tokens.iter_mut().find_map(|known| match known {
             Token::Key {
                 username,

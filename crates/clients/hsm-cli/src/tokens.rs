@@ -10,11 +10,11 @@ use base64::engine::general_purpose::STANDARD;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use strongroom_base::file_fault::without_input;
+use strongroom_base::id::key_reference;
 use strongroom_base::{input, saved};
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application as api;
 
-use super::attributes::reference;
 use super::credentials::Role;
 use super::files;
 use super::response::CommandError;
@@ -193,7 +193,7 @@ pub(super) fn write_token(
         &ApprovalFile {
             version: VERSION.to_owned(),
             service: is_for_key.then(|| service.name().to_owned()),
-            key_reference: is_for_key.then(|| reference(key)),
+            key_reference: is_for_key.then(|| key_reference(key)),
             approval_data: STANDARD.encode(data),
             token: STANDARD.encode(sha256(&[data])),
             signatures: Vec::new(),

@@ -161,6 +161,11 @@ impl FromStr for KeyId {
     }
 }
 
+/// Formats the handle of an HSM key as a key reference, as AWS's CloudHSM CLI does.
+pub fn key_reference(handle: u64) -> String {
+    format!("{handle:#018x}")
+}
+
 /// Returns a random UUID (RFC 9562 version 4), as used for request and event ids. Do not use it as
 /// a secret.
 pub fn uuid(random: &dyn Random) -> String {

@@ -3,6 +3,7 @@
 use strongroom_audit::Outcome;
 use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
 use strongroom_base::command::{Command, quoted};
+use strongroom_base::id::key_reference;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
 use strongroom_core::harm::{
     Declaration, Description, Events, ROUTINE_LOSS, ROUTINE_REACH, Subject, exposure,
@@ -178,8 +179,7 @@ fn uses(subject: &Subject<'_>) -> Option<Description> {
 
 /// Returns the reference of the event's object, as `strongroom cloudhsm` prints it.
 fn reference(subject: &Subject<'_>) -> Option<String> {
-    let handle: u64 = subject.detail("object")?.parse().ok()?;
-    Some(format!("{handle:#018x}"))
+    subject.detail("object")?.parse().ok().map(key_reference)
 }
 
 /// Names the event's object by its label, if it has one, its reference and its cluster.

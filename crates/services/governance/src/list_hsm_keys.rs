@@ -10,6 +10,7 @@ use strongroom_aws::strongroom::{
     ListHsmKeysRequest, ListHsmKeysResponse, QuorumSize, Switch,
 };
 use strongroom_base::UnixMillis;
+use strongroom_base::id::key_reference;
 use strongroom_core::access::authorize::{Authorized, Operation, ResourceRef, Target};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Failure, refuse_with};
@@ -155,7 +156,7 @@ fn describe_key(key: Key, coverage: &HsmUseCoverage) -> HsmKey {
         .complete_since
         .map(|EventTime(since)| last_used.map_or(since, |time| time.max(since)));
     HsmKey {
-        reference: format!("{:#018x}", key.handle).into(),
+        reference: key_reference(key.handle).into(),
         label: key.label.into(),
         class: key.class.into(),
         key_type: key.key_type.into(),

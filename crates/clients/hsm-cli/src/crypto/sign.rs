@@ -3,11 +3,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
+use strongroom_base::id::key_reference;
 use strongroom_key_protocol::application as api;
 
 use super::{KeyFilter, SignatureRequest};
 use crate::approvals::Approval;
-use crate::attributes::reference;
 use crate::filter;
 use crate::response::{CommandResult, Response};
 use crate::session::Session;
@@ -42,7 +42,7 @@ impl Signer {
             },
         )?;
         Response::success(&Signed {
-            key_reference: reference(key),
+            key_reference: key_reference(key),
             signature: STANDARD.encode(signature.data.expose()),
         })
     }

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{IsTerminal as _, stderr};
 
 use serde::Serialize;
+use strongroom_base::id::key_reference;
 use strongroom_base::{Env, hex};
 use strongroom_crypto::certificate::Certificate;
 use strongroom_key_protocol::application::{self as api, Object};
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, Attributes, class};
 
-use crate::attributes::reference;
 use crate::connection::Connection;
 use crate::credentials::Role;
 use crate::response::{CommandError, CommandResult, Response};
@@ -82,7 +82,7 @@ impl Repair {
             if !own.iter().copied().any(lacks_id) {
                 continue;
             }
-            let key_reference = reference(private.handle);
+            let key_reference = key_reference(private.handle);
             let repaired = choose_id(connection, &own).and_then(|id| match self.dry_run {
                 true => Ok(None),
                 false => set_missing_ids(connection, &own, &id).map(|()| Some(id)),

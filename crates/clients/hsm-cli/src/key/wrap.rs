@@ -6,12 +6,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use strongroom_base::hex;
+use strongroom_base::id::key_reference;
 use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::mechanism::{self as ckm, GCM_IV_BYTES};
 
 use super::wrap_algorithm::{Algorithm, WrapMechanism};
 use crate::approvals::Approval;
-use crate::attributes::reference;
 use crate::files;
 use crate::filter::{self, Condition};
 use crate::response::{CommandError, CommandResult, Response};
@@ -136,8 +136,8 @@ impl WrapKeys {
         );
         let wrapped = wrapped.map_err(|error| mechanism.explain(&wrapping, error))?;
         Ok(Wrapped {
-            payload: reference(payload),
-            wrapping: reference(wrapping.handle),
+            payload: key_reference(payload),
+            wrapping: key_reference(wrapping.handle),
             data: wrapped.data.expose().clone(),
         })
     }

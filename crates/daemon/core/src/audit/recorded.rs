@@ -9,6 +9,7 @@ use strongroom_aws::json::{self, Json};
 use strongroom_aws::kms::DateType;
 use strongroom_aws::shape::{self, Kind, Member, Model, Path, Sensitivity, Shape, Violations};
 use strongroom_aws::time::java_medium;
+use strongroom_base::id::key_reference;
 use strongroom_base::{UnixMillis, hex};
 
 use crate::operation::{Input, Service};
@@ -120,7 +121,7 @@ pub(crate) fn key_id(id: &str) -> Value {
 /// The additional data of CreateKey and DeleteKey for a key in a custom key store.
 pub fn key_store(link: &KeyStoreLink) -> Vec<(String, Value)> {
     let (name, value) = match &link.backing_key {
-        BackingKey::Handle(handle) => ("keyHandle", format!("{handle:#018x}")),
+        BackingKey::Handle(handle) => ("keyHandle", key_reference(*handle)),
         BackingKey::External(id) => ("externalKeyId", id.clone()),
         BackingKey::Token(object) => match &object.offer {
             Some(id) => ("externalKeyId", id.clone()),

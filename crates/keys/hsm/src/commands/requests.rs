@@ -9,6 +9,7 @@ use strongroom_approval::{
     Error as RequestError, Field, Fingerprint, LIFETIME, Nonce, Request, RequestFile,
     SIGNATURES_MAX, Signature,
 };
+use strongroom_base::id::key_reference;
 use strongroom_base::{UnixMillis, hex};
 use strongroom_key_protocol::application::{
     self as api, Objection, REQUEST_LENGTH_MAX, Refusal, Role,
@@ -140,7 +141,7 @@ impl RequestContext<'_> {
         fields.extend(description.needs.iter().map(|need| {
             let approvers = match (need.key, role) {
                 (0, _) | (_, Role::Admin) => "admins".to_owned(),
-                (key, Role::CryptoUser) => format!("users of the key {}", words::reference(key)),
+                (key, Role::CryptoUser) => format!("users of the key {}", key_reference(key)),
             };
             (
                 "Approvals needed",

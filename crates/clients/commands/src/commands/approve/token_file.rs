@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use strongroom_approval::sign_digest;
+use strongroom_base::id::key_reference;
 use strongroom_base::{Env, FileFault};
 use strongroom_crypto::digest::sha256;
 
@@ -107,13 +108,13 @@ fn describe(data: &[u8]) -> Option<(String, Timestamp)> {
     let (created, [0, 0, 0, 0, 0, 0, 0, 0]) = rest.split_first_chunk::<8>()? else {
         return None;
     };
-    let key = u64::from_be_bytes(*key);
+    let key = key_reference(u64::from_be_bytes(*key));
     let permitted = match *service {
         2 => "any one change of mutual TLS, or the zeroization of an HSM".to_owned(),
         3 => "any one change of a user, such as a new password".to_owned(),
         4 => "any one change of the quorum values or policies".to_owned(),
-        5 => format!("any one use of the key {key:#018x}"),
-        6 => format!("any one change, export or deletion of the key {key:#018x}"),
+        5 => format!("any one use of the key {key}"),
+        6 => format!("any one change, export or deletion of the key {key}"),
         _ => return None,
     };
     let user = user.split(|byte| *byte == 0).next()?.escape_ascii();

@@ -1,6 +1,8 @@
 //! The further names under which a search has looked, as people know them. The log has the handle
 //! of an HSM key in decimal, but every command shows it as a hexadecimal reference.
 
+use strongroom_base::id::key_reference;
+
 pub(super) struct Synonyms {
     pub shown: Vec<String>,
     /// Whether there are any, and all of them name HSM keys.
@@ -30,7 +32,7 @@ fn hsm_reference(name: &str) -> Option<String> {
     let handle: u64 = handle.parse().ok()?;
     cluster
         .starts_with("cluster-")
-        .then(|| format!("{cluster}/{handle:#018x}"))
+        .then(|| format!("{cluster}/{}", key_reference(handle)))
 }
 
 #[cfg(test)]

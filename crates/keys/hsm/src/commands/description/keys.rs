@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use strongroom_base::hex;
+use strongroom_base::id::key_reference;
 use strongroom_crypto::digest::sha256;
 use strongroom_key_protocol::application::{self as api, Command, Role, Service};
 use strongroom_key_protocol::attribute::{self as cka, Attributes};
@@ -125,7 +126,7 @@ impl<'b> KeyUse<'b> {
 impl Description {
     fn name_key(&mut self, (label, reference): KeyLines, key: &Object) {
         self.add(label, words::label(key));
-        self.add(reference, words::reference(key.handle));
+        self.add(reference, key_reference(key.handle));
     }
 
     fn mechanism(&mut self, mechanism: u32, parameter: &Parameter<'_>) {

@@ -33,11 +33,6 @@ pub(crate) fn yes_or_no(value: bool) -> &'static str {
     if value { "yes" } else { "no" }
 }
 
-/// Returns a handle as the command line shows it.
-pub(crate) fn reference(handle: u64) -> String {
-    format!("{handle:#018x}")
-}
-
 pub(crate) fn label(key: &Object) -> String {
     text(key.attributes().get(cka::LABEL).unwrap_or_default())
 }
