@@ -116,7 +116,7 @@ def test_three_people_approve_a_change_as_the_guide_says(clinic: Clinic) -> None
     # A stop moves all events to the log.
     clinic.stop()
     clinic.start()
-    logged = clinic.do("admin", f"audit list --data {clinic.data} --operation CN_SHARE_OBJECT --key records")
+    logged = clinic.do("admin", f"audit list --data {clinic.data} --operation CN_SHARE_OBJECT --principal carol")
     for part in ("alice", "approved by bob,carol", "approval request", "stop sharing a key with a user"):
         assert part in logged
 

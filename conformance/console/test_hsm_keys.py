@@ -90,8 +90,13 @@ def test_the_report_has_every_key_of_the_list_and_the_gap(site: Site) -> None:
 
 @pytest.mark.parametrize("source", [[], ["--data=data"]], ids=["api", "folder"])
 def test_a_search_finds_the_use_and_reports_the_gap(site: Site, source: list[str]) -> None:
-    for name in (LABEL, site.reference):
-        done = site.search("--key", name, *source)
+    for options in (
+        ["--key", LABEL],
+        ["--key", site.reference],
+        ["--key", LABEL, "--operation=Encrypt"],
+        ["--principal", site.account.id, "--operation=Encrypt"],
+    ):
+        done = site.search(*options, *source)
         assert f'key {site.reference} label "{LABEL}" use encrypt count 1 from ' in done.stdout, done
         assert f"Uses of the keys of {site.cluster.id} from " in done.stderr and "(hsm-killed)" in done.stderr, done
     done = site.search("--key", LABEL, "--operation=CN_GENERATE_KEY", *source)

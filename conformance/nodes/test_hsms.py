@@ -181,9 +181,9 @@ def test_a_request_works_once_on_any_node_and_its_approvers_are_logged(nodes: No
     follower.answer(f"{change} --approval {request}", requester)
     assert "already used" in leader.answer(f"{change} --approval {request}", requester, status=1)
 
-    def approvers() -> list[str | None]:
+    def approvers() -> list[str]:
         changes = [event for node in nodes for event in events(node, "CN_MODIFY_OBJECT")]
-        return [event.get("approvers") for event in changes if event.get("label") == "requested"]
+        return [",".join(event.get("approvers", [])) for event in changes if event.get("label") == "requested"]
 
     assert set(until(approvers, bool)) == {"asker,signer"}
 

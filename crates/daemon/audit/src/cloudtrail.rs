@@ -25,7 +25,10 @@ pub use data::{DataDetails, S3_OBJECT, foreign_bucket_details, trail_id};
 pub use escape::without_controls;
 pub use facts::Fact;
 pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
-pub use hsm::{DENIED_OVERFLOW, HSM_LABEL_BYTES_MAX, HSM_USE_GAP, USE_HSM_KEY, hsm_label_text};
+pub(crate) use hsm::LATE_OPERATIONS;
+pub use hsm::{
+    DENIED_OVERFLOW, HSM_LABEL_BYTES_MAX, HSM_USE_GAP, USE_HSM_KEY, hsm_label_text, hsm_use_of,
+};
 pub use lookup::Named;
 pub use sessions::{SessionQuery, started_session};
 pub use uses::{KeyNaming, Use};

@@ -68,9 +68,6 @@ pub struct Synonyms {
     /// Whether the resource is a bucket, some of whose uses leave no record.
     #[cbor(n(6), default)]
     pub has_unrecorded_uses: bool,
-    /// Whether the search names an HSM's cluster, key or user.
-    #[cbor(n(7), default)]
-    pub concerns_hsm: bool,
 }
 
 impl Synonyms {
@@ -95,7 +92,6 @@ impl Synonyms {
         self.sessions.append(&mut other.sessions);
         self.has_foreign_session |= other.has_foreign_session;
         self.has_unrecorded_uses |= other.has_unrecorded_uses;
-        self.concerns_hsm |= other.concerns_hsm;
         if other.is_empty() {
             return;
         }

@@ -18,7 +18,7 @@ use std::mem::take;
 use strongroom_audit::cloudtrail::{
     Fact, Filter, KeyNaming, OutcomeFilter, SessionQuery, Synonyms,
 };
-use strongroom_aws::cloudtrail::EventsList;
+use strongroom_aws::cloudtrail::{EventsList, LookupAttributeKey};
 use strongroom_aws::error::{KmsException, Refusal};
 use strongroom_aws::strongroom::{
     self as wire, EventOutcome, EventPageSize, EventTime, IsIncomplete, RecordCount, ResourceUse,
@@ -161,7 +161,7 @@ async fn page_within(
         .and_then(|EventPageSize(count)| usize::try_from(count).ok());
     let limit = limit.unwrap_or(RESULTS_MAX);
     let (mut found, mut next) = search
-        .read(search.query_with_totals(input, reach), position, limit)
+        .read(search.query(input, reach), position, limit)
         .await?;
     if is_summary(input) {
         return Ok(SearchEventsResponse {
@@ -172,21 +172,18 @@ async fn page_within(
     if position.is_none() {
         // A call through an alias also reveals its key, even if that belongs to another account.
         let known = search.filter.synonyms.names().count();
-        let concerned_hsm = search.filter.synonyms.concerns_hsm;
         search.learn(&mut found);
         search.judge_names(start).await?;
-        if search.filter.synonyms.names().count() > known
-            || search.filter.synonyms.concerns_hsm != concerned_hsm
-        {
+        if search.filter.synonyms.names().count() > known {
             (found, next) = search
-                .read(search.query_with_totals(input, reach), position, limit)
+                .read(search.query(input, reach), position, limit)
                 .await?;
         }
         if found.is_empty() {
             search.gaps.extend(Gap::of_empty_result(&search.filter));
         }
         let of_hsms = search.find_hsm_gaps(start, end, progress).await?;
-        notes.0.extend(of_hsms.map(Into::into));
+        notes.0.extend(of_hsms.into_iter().map(Into::into));
     }
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
@@ -306,19 +303,20 @@ impl Search<'_> {
     }
 
     /// Notes the periods between `start` and `end` in which the uses that it seeks may be missing.
-    /// Returns the note about uses of HSM keys, if there is one.
+    /// Returns the notes about uses of HSM keys.
     async fn find_hsm_gaps(
         &mut self,
         start: UnixMillis,
         end: UnixMillis,
         progress: io::Result<Vec<HsmProgress>>,
-    ) -> Result<Option<String>, Failure> {
+    ) -> Result<Vec<String>, Failure> {
         let mut gaps = HsmGaps::new(&self.filter, start..=end);
         if let Some(filter) = self.filter.of_hsm_gaps() {
             let mut position = None::<String>;
             for _ in 0..RESOLVING_PAGES_MAX {
                 let query = Query {
                     start,
+                    end,
                     ..self.whole_history(filter.clone())
                 };
                 let (found, next) = self
@@ -340,9 +338,9 @@ impl Search<'_> {
         let is_searched =
             |run: &HsmProgress| run.account == account && run.region == call.region.as_str();
         gaps.add_progress(progress, is_searched, call.core.env.clock.now());
-        let (reasons, note) = gaps.into_reasons_and_note();
+        let (reasons, notes) = gaps.into_reasons_and_notes();
         self.hsm_gaps = reasons;
-        Ok(note)
+        Ok(notes)
     }
 
     fn whole_history(&self, filter: Filter) -> Query {
@@ -371,17 +369,9 @@ impl Search<'_> {
         }
         query.filter = Some(Filter {
             is_summary: is_summary(input),
+            includes_late_events: !is_summary(input) && self.filter.may_select_hsm_uses(),
             ..self.filter.clone()
         });
-        query
-    }
-
-    /// Returns the query for the events of the answer, which include late totals of an HSM's uses.
-    fn query_with_totals(&self, input: &SearchEventsRequest, reach: Reach) -> Query {
-        let mut query = self.query(input, reach);
-        if let Some(filter) = &mut query.filter {
-            query.end = filter.include_late_totals(query.end);
-        }
         query
     }
 
@@ -489,9 +479,8 @@ impl Search<'_> {
         let synonyms = &self.filter.synonyms;
         self.gaps
             .extend(synonyms.is_truncated.then_some(Gap::TooManySynonyms));
-        let carried = encode_token(SYNONYMS_FORMAT, &self.asked, synonyms).filter(|_| {
-            !synonyms.is_empty() || !synonyms.sessions.is_empty() || synonyms.concerns_hsm
-        });
+        let carried = encode_token(SYNONYMS_FORMAT, &self.asked, synonyms)
+            .filter(|_| !synonyms.is_empty() || !synonyms.sessions.is_empty());
         let marker = position.map(|position| match carried {
             Some(carried) => format!("{position}.{carried}"),
             None => position,
@@ -538,6 +527,12 @@ fn is_summary(input: &SearchEventsRequest) -> bool {
 
 fn filter(input: &SearchEventsRequest) -> Filter {
     let operations = input.operations.iter().flat_map(|list| &list.0);
+    // The filter repeats this attribute, because a search for one event can lack no other.
+    let attribute = input.lookup_attribute.as_ref();
+    let event_id = attribute
+        .filter(|attribute| matches!(attribute.attribute_key, LookupAttributeKey::EventId))
+        .map(|attribute| attribute.attribute_value.as_str());
+    let request_id = input.request_id.as_ref().map(|id| id.as_str());
     Filter {
         outcome: input.outcome.map(|outcome| match outcome {
             EventOutcome::Success => OutcomeFilter::Success,
@@ -547,7 +542,7 @@ fn filter(input: &SearchEventsRequest) -> Filter {
         principal: input.principal.as_ref().map(|it| it.as_str().to_owned()),
         resource: input.resource.as_ref().map(|it| it.as_str().to_owned()),
         operations: operations.map(|it| it.as_str().to_owned()).collect(),
-        request: input.request_id.as_ref().map(|id| id.as_str().to_owned()),
+        request: request_id.or(event_id).map(str::to_owned),
         excludes_console_reads: input
             .exclude_console_reads
             .is_some_and(|excludes| excludes.0),

@@ -2,11 +2,10 @@
 
 use std::io::Write;
 
-use strongroom_audit::cloudtrail::Filter;
+use strongroom_audit::cloudtrail::{Filter, USE_HSM_KEY};
 use strongroom_base::input;
 use strongroom_commands::commands::audit::list::{self, Format};
 use strongroom_commands::commands::audit::source::Coverage;
-use strongroom_service_cloudtrail::search::HsmGaps;
 
 use super::listing::OtherNodes;
 use super::local_search;
@@ -25,7 +24,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), BoxError> {
 }
 
 fn other_nodes(own: bool, all_nodes: bool, filter: &Filter) -> OtherNodes {
-    let needs_all = filter.needs_synonyms() || HsmGaps::is_hsm_search(filter);
+    let is_use = |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY);
+    let needs_all = filter.needs_synonyms() || filter.operations.iter().any(is_use);
     match (own, all_nodes || needs_all) {
         (true, _) => OtherNodes::None,
         (false, false) => OtherNodes::Former,

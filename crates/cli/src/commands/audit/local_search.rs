@@ -144,8 +144,9 @@ pub(super) fn search(
 ) -> Result<Coverage, BoxError> {
     // It is read before the log, which thus has every total that it vouches for.
     let hsm_progress = hsm_progress::read(&audit_folder(data));
-    // A name can have been given on any node.
-    let linked = match filter.needs_synonyms() {
+    // A name can have been given on any node, and the leader logs the gaps of all HSMs.
+    let needs_gaps = filter.may_select_hsm_uses() && others != OtherNodes::None;
+    let linked = match filter.needs_synonyms() || needs_gaps {
         true => OtherNodes::All,
         false => others,
     };
@@ -175,10 +176,10 @@ pub(super) fn search(
     }
     // A crash can make the server write a record twice.
     let mut seen = HashSet::new();
-    let read = *period.start()..=filter.include_late_totals(*period.end());
-    let failure = scan.scan(&listed, &filter, &read, |record| {
+    filter.includes_late_events = filter.may_select_hsm_uses();
+    let failure = scan.scan(&listed, &filter, period, |record| {
         let mut events = cloudtrail::events(record);
-        events.retain(|event| filter.matches(event));
+        events.retain(|event| filter.is_in_period(event, period) && filter.matches(event));
         if seen.len() >= SEEN_MAX {
             seen.clear();
         }
@@ -223,20 +224,13 @@ pub(super) fn search(
     let linked = listing.paths(linked);
     let mut of_hsms = HsmGaps::new(&filter, period.clone());
     if let Some(of_gaps) = filter.of_hsm_gaps() {
-        add_hsm_gaps(
-            &mut of_hsms,
-            &mut scan,
-            &linked,
-            &of_gaps,
-            region,
-            *period.start(),
-        )?;
+        add_hsm_gaps(&mut of_hsms, &mut scan, &linked, &of_gaps, region, period)?;
     }
     let is_searched = |run: &HsmProgress| region.is_none_or(|region| region.as_str() == run.region);
     of_hsms.add_progress(hsm_progress, is_searched, env.clock.now());
-    let (reasons, note) = of_hsms.into_reasons_and_note();
+    let (reasons, notes) = of_hsms.into_reasons_and_notes();
     coverage.gaps.extend(reasons);
-    coverage.notes.extend(note);
+    coverage.notes.extend(notes);
     coverage.gaps.extend(unfetched_periods(&scan));
     let lacks_standby = archived::lacks_standby(
         &audit_folder(data),
@@ -263,16 +257,16 @@ pub(super) fn search(
     Ok(coverage)
 }
 
-/// Adds the gaps that `filter` selects, and that were logged from `start` on.
+/// Adds the gaps that `filter` selects, and that may overlap `period`.
 fn add_hsm_gaps(
     gaps: &mut HsmGaps,
     scan: &mut ForwardScan<'_>,
     listed: &[PathBuf],
     filter: &Filter,
     region: Option<&Region>,
-    start: UnixMillis,
+    period: &RangeInclusive<UnixMillis>,
 ) -> Result<(), BoxError> {
-    scan.scan(listed, filter, &(start..=UnixMillis(i64::MAX)), |record| {
+    scan.scan(listed, filter, period, |record| {
         for event in cloudtrail::events(record) {
             if filter.matches(&event) && region.is_none_or(|region| *region == record.region) {
                 gaps.add(&event.json());

@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 
 use super::assets::{folder_mark, may_change_folder_of};
 use super::sessions::STARTING_OPERATIONS;
-use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery, USE_HSM_KEY};
+use super::{ACCESS_DENIED, EVENTS_OF_S3, Event, SessionQuery, hsm_use_of};
 use crate::log::Summary;
 use crate::name::{Name, session_name};
 use crate::record::Outcome;
@@ -47,7 +47,8 @@ pub struct Filter {
     /// The name, ID or ARN of a resource.
     #[n(2)]
     pub resource: Option<String>,
-    /// The operation is one of these, in any letter case, unless there are none.
+    /// The operation, or the kind of use in a total of an HSM, is one of these in any letter case,
+    /// unless there are none.
     #[n(3)]
     pub operations: Vec<String>,
     /// Further names that match in place of `principal` and `resource`.
@@ -68,10 +69,10 @@ pub struct Filter {
     /// Whether the search returns the last time of each [`Use`](super::Use) instead of events.
     #[cbor(n(9), default)]
     pub is_summary: bool,
-    /// Of the events after this Unix time in milliseconds, it selects only the totals of an HSM's
-    /// uses that began by then.
-    #[n(10)]
-    pub uses_until: Option<i64>,
+    /// Whether a period also has the totals and gaps of HSMs that began by its end, and were logged
+    /// later.
+    #[cbor(n(10), default)]
+    pub includes_late_events: bool,
 }
 
 /// A class of outcomes.
@@ -174,7 +175,6 @@ impl Filter {
         let mut synonyms = Synonyms {
             facts: self.facts_in(event, &link.labels),
             has_unrecorded_uses: !self.synonyms.has_unrecorded_uses && self.names_bucket(event),
-            concerns_hsm: !self.synonyms.concerns_hsm && self.names_hsm(event),
             ..self.session_in(event).unwrap_or_default()
         };
         if matches!(
@@ -208,12 +208,12 @@ impl Filter {
         let is_operation = |name: &String| {
             name.eq_ignore_ascii_case(&event.record.operation)
                 || name.eq_ignore_ascii_case(event.name())
+                || event.is_total_of(name)
         };
         let is_request = |id: &String| {
             id.eq_ignore_ascii_case(&event.record.request_id) || id.eq_ignore_ascii_case(&event.id)
         };
         self.outcome.is_none_or(|wanted| event.has_outcome(wanted))
-            && self.uses_until.is_none_or(|end| event.began().0 <= end)
             && (self.operations.is_empty() || self.operations.iter().any(is_operation))
             && self.request.as_ref().is_none_or(is_request)
             && !(self.excludes_console_reads && event.is_console_read())
@@ -237,12 +237,12 @@ impl Filter {
             let is_renamed = |(operation, event): &(&str, &str)| {
                 name.eq_ignore_ascii_case(event) && summary.may_name(operation)
             };
-            summary.may_name(name) || EVENTS_OF_S3.iter().any(is_renamed)
+            summary.may_name(name)
+                || EVENTS_OF_S3.iter().any(is_renamed)
+                || hsm_use_of(name).is_some_and(|kind| summary.may_name(kind))
         };
         let has_name = |name: &String| summary.may_name(name);
-        let may_begin_by = |end: i64| summary.period().0.0 <= end || summary.may_name(USE_HSM_KEY);
         self.outcome.is_none_or(has_outcome)
-            && self.uses_until.is_none_or(may_begin_by)
             && (self.operations.is_empty() || self.operations.iter().any(has_operation))
             && (self.principal.is_none()
                 || self
@@ -277,13 +277,12 @@ impl Filter {
             None
         } else {
             let renamed = EVENTS_OF_S3.iter().map(|(operation, _)| *operation);
-            Some(
-                self.operations
-                    .iter()
-                    .map(String::as_str)
-                    .chain(renamed)
-                    .collect(),
-            )
+            let mut names = Vec::from_iter(renamed);
+            for name in &self.operations {
+                names.push(name.as_str());
+                names.extend(hsm_use_of(name));
+            }
+            Some(names)
         }
     }
 

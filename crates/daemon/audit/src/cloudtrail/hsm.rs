@@ -4,14 +4,15 @@
 //! therefore leads to the name `CLUSTER/HANDLE` of each key that has had it.
 
 use std::fmt::Write;
+use std::ops::RangeInclusive;
 
 use strongroom_aws::time::parse_iso8601;
 use strongroom_base::UnixMillis;
 
-use super::{Event, Filter, OutcomeFilter};
+use super::{Event, Filter};
+use crate::log::Summary;
 use crate::name::Name;
-use crate::record::Record;
-use crate::synonyms::Synonyms;
+use crate::record::{Record, Value};
 
 /// The operation of a total of the uses of an HSM key.
 pub const USE_HSM_KEY: &str = "UseHsmKey";
@@ -21,6 +22,31 @@ pub const HSM_USE_GAP: &str = "HsmUseGap";
 pub const DENIED_OVERFLOW: &str = "denied-overflow";
 /// The number of bytes of a label that the log has.
 pub const HSM_LABEL_BYTES_MAX: usize = 128;
+
+/// The operations of the *late* events, which are logged after the period that they describe.
+pub(crate) const LATE_OPERATIONS: [&str; 2] = [USE_HSM_KEY, HSM_USE_GAP];
+
+/// The kinds of use in totals. Each is also an operation that finds them.
+const USES: [&str; 12] = [
+    "copy",
+    "decapsulate",
+    "decrypt",
+    "derive",
+    "encapsulate",
+    "encrypt",
+    "export",
+    "read",
+    "sign",
+    "unwrap",
+    "verify",
+    "wrap",
+];
+/// The operations of KMS that totals do not tell apart from others, each with its kind of use.
+const MERGED_USES: [(&str, &str); 3] = [
+    ("DeriveSharedSecret", "derive"),
+    ("GenerateMac", "sign"),
+    ("VerifyMac", "verify"),
+];
 
 const SERVICE: &str = "cloudhsm";
 const CLUSTER_PREFIX: &str = "cluster-";
@@ -62,11 +88,36 @@ fn is_invisible(character: char) -> bool {
         )
 }
 
+/// Returns the kind of use that totals have for `operation`.
+pub fn hsm_use_of(operation: &str) -> Option<&'static str> {
+    let own = USES.into_iter().map(|kind| (kind, kind));
+    own.chain(MERGED_USES)
+        .find_map(|(name, kind)| name.eq_ignore_ascii_case(operation).then_some(kind))
+}
+
+/// Returns the ID of the cluster in its ARN, in its ID, or in `CLUSTER/HANDLE`.
+fn cluster_in(name: &str) -> Option<&str> {
+    let name = Some(Name::of(name)).filter(|name| matches!(name.kind, "" | "cluster"))?;
+    let id = name.id.split('/').next();
+    id.filter(|id| id.starts_with(CLUSTER_PREFIX))
+}
+
 impl Record {
     /// Returns a detail of an HSM's event.
     pub fn hsm_detail(&self, name: &str) -> Option<&str> {
         let details = self.details.as_ref().filter(|_| self.service == SERVICE)?;
         details.get(name)?.as_text()
+    }
+
+    /// Returns the HSM user who ran the command of an HSM's event, and those who approved it.
+    pub(super) fn hsm_users(&self) -> impl Iterator<Item = &str> {
+        let details = self.details.as_ref().filter(|_| self.service == SERVICE);
+        let approvers = match details.and_then(|details| details.get("approvers")) {
+            Some(Value::List(names)) => names.as_slice(),
+            _ => &[],
+        };
+        let approvers = approvers.iter().filter_map(Value::as_text);
+        self.hsm_detail("user").into_iter().chain(approvers)
     }
 
     /// Returns `CLUSTER/HANDLE` for an event of an HSM's key or other object.
@@ -77,59 +128,74 @@ impl Record {
 }
 
 impl Event<'_> {
-    /// Returns the time of the first use for a total, and else the time of the event.
-    pub(super) fn began(&self) -> UnixMillis {
-        let first = self.record.hsm_detail("first").and_then(parse_iso8601);
-        first.map_or(self.time(), |first| first.min(self.time()))
+    /// Returns whether it is a total of the uses that `operation` names.
+    pub(super) fn is_total_of(&self, operation: &str) -> bool {
+        let kind = self.record.hsm_detail("use");
+        kind.is_some() && kind == hsm_use_of(operation)
+    }
+
+    /// Returns the start of the period that a late event describes, and else the time of the event.
+    fn began(&self) -> UnixMillis {
+        let detail = |name| self.record.hsm_detail(name);
+        let start = detail("first").or_else(|| detail("from"));
+        start
+            .and_then(parse_iso8601)
+            .map_or(self.time(), |start| start.min(self.time()))
     }
 }
 
 impl Filter {
-    /// Makes a search that ends at `end` find all uses of HSM keys until then, although a total is
-    /// logged after its uses. Returns the time until which the log must be read.
-    pub fn include_late_totals(&mut self, end: UnixMillis) -> UnixMillis {
-        if self.is_summary || self.of_hsm_gaps().is_none() {
-            return end;
-        }
-        self.uses_until = Some(end.0);
-        UnixMillis(i64::MAX)
+    /// Returns whether it could select a use of an HSM key, once its names are resolved.
+    ///
+    /// The log cannot show that a plain name is no label or HSM user, because the only event with
+    /// that name may be lost. So only the form of a name rules it out.
+    pub fn may_select_hsm_uses(&self) -> bool {
+        let is_use =
+            |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY) || hsm_use_of(name).is_some();
+        let is_in_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
+        let may_be_user_or_account = |name: &String| name.bytes().all(is_in_name);
+        let may_be_label = |name: &String| !name.starts_with("arn:") && !name.starts_with("alias/");
+        self.request.is_none()
+            && (self.operations.is_empty() || self.operations.iter().any(is_use))
+            && (self.principal.is_none() || self.principals().any(may_be_user_or_account))
+            && (self.resource.as_ref().is_none_or(may_be_label)
+                // The ARN of a key in a custom key store is a label, and leads to its HSM key.
+                || self.resources().any(|name| cluster_in(name).is_some()))
     }
 
-    /// Returns whether a filter from [`Self::of_hsm_gaps`] selects the gaps of the cluster `id`.
-    pub fn concerns_cluster(&self, id: &str) -> bool {
-        self.resource.is_none() || self.resources().any(|name| name == id)
-    }
-
-    /// Returns the filter for the gaps that can hide events from this one, whose names must have
-    /// been resolved. A search that asks for neither an HSM's names, nor its uses, nor all
-    /// refusals has none.
+    /// Returns the filter for the gaps that can hide events from this one, if any can. Its resource
+    /// is the ID of the only cluster that matters, if there is one.
     pub fn of_hsm_gaps(&self) -> Option<Self> {
-        let is_use = |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY);
-        let seeks_refusals = !self.needs_synonyms()
-            && matches!(
-                self.outcome,
-                Some(OutcomeFilter::Denied | OutcomeFilter::Failed)
-            );
-        let seeks_uses = self.operations.iter().any(is_use)
-            || self.operations.is_empty() && (self.synonyms.concerns_hsm || seeks_refusals);
-        if !seeks_uses || self.request.is_some() {
-            return None;
-        }
-        // Without a cluster among its names, the search concerns every cluster.
-        let mut clusters = self
-            .resources()
-            .filter_map(|name| Name::of(name).id.split('/').next())
-            .filter(|id| id.starts_with(CLUSTER_PREFIX))
-            .map(str::to_owned);
-        Some(Self {
+        // Only the typed name counts, because a key can be in a clone that has not logged its label.
+        let typed = self.resource.as_deref().and_then(cluster_in);
+        // A label that merely looks like an ID leads to the name of another cluster.
+        let cluster = typed.filter(|_| self.resources().all(|name| cluster_in(name) == typed));
+        self.may_select_hsm_uses().then(|| Self {
             operations: vec![HSM_USE_GAP.to_owned()],
-            resource: clusters.next(),
-            synonyms: Synonyms {
-                resources: clusters.collect(),
-                ..Synonyms::default()
-            },
+            resource: cluster.map(str::to_owned),
+            includes_late_events: true,
             ..Self::default()
         })
+    }
+
+    /// Returns whether `event` belongs to a search of `period`.
+    pub fn is_in_period(&self, event: &Event<'_>, period: &RangeInclusive<UnixMillis>) -> bool {
+        let began = match self.includes_late_events {
+            true => event.began(),
+            false => event.time(),
+        };
+        *period.start() <= event.time() && began <= *period.end()
+    }
+
+    /// Returns false only if no event of the summarized records belongs to a search of `period`.
+    pub fn may_be_in_period(&self, summary: &Summary, period: &RangeInclusive<UnixMillis>) -> bool {
+        let may_have_late =
+            self.includes_late_events && LATE_OPERATIONS.iter().any(|name| summary.may_name(name));
+        let end = match may_have_late {
+            true => UnixMillis(i64::MAX),
+            false => *period.end(),
+        };
+        summary.may_overlap(*period.start(), end)
     }
 
     /// Returns a key's reference as the log has it, in decimal, and after its cluster if it has one.
@@ -147,20 +213,5 @@ impl Filter {
             .as_ref()
             .filter(|name| !name.starts_with("arn:"))?;
         Some(hsm_label_text(name.as_bytes())).filter(|label| label != name)
-    }
-
-    /// Returns whether `event` shows that the resource is a cluster or belongs to one. In a search
-    /// without a resource, it asks whether the principal is an HSM user.
-    pub(super) fn names_hsm(&self, event: &Event<'_>) -> bool {
-        let record = event.record;
-        if self.resource.is_none() {
-            let user = record.hsm_detail("user");
-            return user.is_some_and(|user| self.is_principal(Name::plain(user).in_any_case()));
-        }
-        let is_of_key = record.hsm_detail("label").is_some();
-        record.service == SERVICE
-            && event.has_resource(&|name| {
-                (is_of_key || name.kind != "backup") && self.is_resource(name)
-            })
     }
 }

@@ -46,7 +46,8 @@ const OPERATIONS_ON_CALLER: [&str; 15] = [
 ];
 
 impl Event<'_> {
-    /// Tests the names of the caller. The owner of a resource knows only those that its event shows.
+    /// Tests the names of the caller, and of the approvers of an HSM's command. The owner of a
+    /// resource knows only those that its event shows.
     pub(super) fn has_principal(&self, test: Test<'_>) -> bool {
         let record = self.record;
         let id = record.identity.principal_id.as_str();
@@ -72,14 +73,10 @@ impl Event<'_> {
             issuer.map(|issuer| issuer.arn.as_str()),
             issuer.map(|issuer| issuer.principal_id.as_str()),
         ];
-        let hsm_user = record.hsm_detail("user");
-        let people = [self.signed_in_as().map(Name::of), hsm_user.map(Name::plain)];
+        let people = self.signed_in_as().map(Name::of).into_iter();
+        let people = people.chain(record.hsm_users().map(Name::plain));
         names.into_iter().flatten().map(Name::of).any(test)
-            || people
-                .into_iter()
-                .flatten()
-                .map(Name::in_any_case)
-                .any(test)
+            || people.map(Name::in_any_case).any(test)
             || self.has_token_person(test)
             || self.has_operator(test)
     }

@@ -9,7 +9,7 @@ use strongroom_base::fold::fold;
 use super::Block;
 use super::dictionary::Dictionary;
 use super::summary::name_in;
-use crate::cloudtrail::Filter;
+use crate::cloudtrail::{Filter, LATE_OPERATIONS};
 use crate::name::{bucket_of, hashes};
 use crate::record::items::{self, Item};
 use crate::record::split;
@@ -27,12 +27,24 @@ pub struct Sieve {
     entries: Vec<Option<bool>>,
     /// The verdicts on UUIDs, by their hashes.
     ids: Vec<Option<([u8; 16], bool)>>,
+    /// Passes the late events, which a search may select although they follow its period.
+    late: Option<Box<Self>>,
 }
 
 impl Sieve {
     /// Returns the sieve for the records in `period` that `filter` may select.
     pub fn new(filter: Option<&Filter>, period: RangeInclusive<UnixMillis>) -> Self {
-        let names = filter.and_then(Filter::required_names).map(|names| {
+        let onwards = *period.start()..=UnixMillis(i64::MAX);
+        let has_late =
+            filter.is_some_and(|filter| filter.includes_late_events) && period != onwards;
+        Self {
+            late: has_late.then(|| Box::new(Self::of_names(Some(LATE_OPERATIONS.into()), onwards))),
+            ..Self::of_names(filter.and_then(Filter::required_names), period)
+        }
+    }
+
+    fn of_names(names: Option<Vec<&str>>, period: RangeInclusive<UnixMillis>) -> Self {
+        let names = names.map(|names| {
             let mut names = Vec::from_iter(names.into_iter().flat_map(hashes));
             names.sort_unstable();
             names
@@ -47,17 +59,23 @@ impl Sieve {
             words: vec![None; numbers],
             entries: vec![None; numbers],
             ids: vec![None; ids],
+            late: None,
         }
     }
 
     /// Returns false only if it passes no record of `block`, and no other record needs that block.
     pub fn needs(&self, block: &Block) -> bool {
         let has_any = |names: &[u32]| names.iter().any(|hash| block.may_have(*hash));
-        block.may_overlap(&self.period) && self.names.as_deref().is_none_or(has_any)
+        let is_in_period = block.may_overlap(&self.period)
+            || self.late.as_ref().is_some_and(|late| late.needs(block));
+        is_in_period && self.names.as_deref().is_none_or(has_any)
     }
 
     pub(super) fn begin_segment(&mut self) {
         self.entries.fill(None);
+        if let Some(late) = &mut self.late {
+            late.begin_segment();
+        }
     }
 
     /// Returns false only if the search cannot select the record `payload`.
@@ -67,7 +85,12 @@ impl Sieve {
         payload: &[u8],
         dictionary: &Dictionary,
     ) -> bool {
-        if time.is_some_and(|time| !self.period.contains(&time)) {
+        let is_in_period = time.is_none_or(|time| self.period.contains(&time))
+            || self
+                .late
+                .as_mut()
+                .is_some_and(|late| late.passes(time, payload, dictionary));
+        if !is_in_period {
             return false;
         }
         // A record of an unknown format has no items.

@@ -32,11 +32,16 @@ pub(super) fn of_hsm(
         ("object", &object),
         ("label", &label),
         ("response", &response),
-        ("approvers", &further.approvers),
         ("approved", &further.approved),
         ("approvalKind", &further.approval_kind),
     ];
-    let details = Value::texts(details.into_iter().filter(|(_, text)| !text.is_empty()));
+    let details = details.into_iter().filter(|(_, text)| !text.is_empty());
+    let mut details = Vec::from_iter(details.map(|(name, text)| (name.to_owned(), text.into())));
+    if !further.approvers.is_empty() {
+        // The index of the log finds each name of a list, but no part of a text.
+        let names = further.approvers.split(',').map(Value::from);
+        details.push(("approvers".to_owned(), Value::List(names.collect())));
+    }
     Ok(Record {
         time: UnixMillis(
             i64::try_from(event.time).map_err(|_| Cause::Reply("an event with an invalid time"))?,
@@ -45,7 +50,7 @@ pub(super) fn of_hsm(
             env,
             &event.operation,
             ResourceName::of_cluster(cluster),
-            details,
+            Value::Object(details),
         )
     })
 }

@@ -198,7 +198,7 @@ fn open(
         opened => opened?,
     };
     let may_match = load(&file).0.is_none_or(|summary| {
-        summary.may_overlap(*period.start(), *period.end()) && filter.may_match(&summary)
+        filter.may_be_in_period(&summary, period) && filter.may_match(&summary)
     });
     Ok(may_match.then_some(file))
 }

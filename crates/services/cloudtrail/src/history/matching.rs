@@ -14,11 +14,14 @@ pub(crate) const GLOBAL_REGION: &str = "us-east-1";
 impl Query {
     /// Whether it asks for `event`.
     pub(super) fn asks_for(&self, event: &Event<'_>) -> bool {
-        let time = event.time();
+        let period = self.start..=self.end;
         event.recipient == self.account
             // The event history contains only management events.
             && event.data.is_none()
-            && (self.start..=self.end).contains(&time)
+            && match &self.filter {
+                Some(filter) => filter.is_in_period(event, &period),
+                None => period.contains(&event.time()),
+            }
             && (stands_in(event, &self.region) || self.resolves_identity(event) || self.notes_regions())
             && self
                 .attribute
@@ -43,11 +46,13 @@ impl Query {
 
     /// Returns false only if it asks for no event of the summarized records.
     pub(super) fn may_match(&self, summary: &Summary) -> bool {
-        summary.may_overlap(self.start, self.end)
-            && self
-                .filter
-                .as_ref()
-                .is_none_or(|filter| filter.may_match(summary))
+        match &self.filter {
+            Some(filter) => {
+                filter.may_be_in_period(summary, &(self.start..=self.end))
+                    && filter.may_match(summary)
+            }
+            None => summary.may_overlap(self.start, self.end),
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use serde_json::Value;
-use strongroom_audit::cloudtrail::{DENIED_OVERFLOW, Filter, OutcomeFilter};
+use strongroom_audit::cloudtrail::{DENIED_OVERFLOW, Filter, OutcomeFilter, hsm_use_of};
 use strongroom_aws::time::{iso8601, parse_iso8601};
 use strongroom_base::UnixMillis;
 use strongroom_core::audit::hsm_progress::{HsmProgress, PROGRESS_AGE_MAX};
@@ -16,7 +16,7 @@ use strongroom_core::audit::hsm_progress::{HsmProgress, PROGRESS_AGE_MAX};
 /// The most gaps that a search describes one by one.
 const DESCRIBED_MAX: usize = 10;
 const FURTHER: &str = "The record of HSM key uses may have further gaps in this period. Search for the operation HsmUseGap to list them.";
-const GENERAL_NOTE: &str = "This search may lack uses of HSM keys. A search for the operation UseHsmKey covers all nodes, and names any gap.";
+const BY_ARN: &str = "or one that names a principal or resource outside the HSM by its ARN";
 /// A progress that is further in the future was stored by a wrong clock.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 
@@ -24,29 +24,30 @@ const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 pub struct HsmGaps {
     period: RangeInclusive<UnixMillis>,
     seeks_denials: bool,
-    /// The filter for the logged gaps that concern the search, if it looks them up.
+    /// The filter for the logged gaps that concern the search, if it could return uses.
     of_gaps: Option<Filter>,
-    /// Whether the search names nothing, so that uses of HSM keys are only a part of its result.
-    is_general: bool,
     reasons: BTreeSet<String>,
+    notes: Vec<String>,
     /// The earliest progress of the healthy HSMs, if it is before the end of the search.
     logged_until: Option<UnixMillis>,
 }
 
 impl HsmGaps {
-    /// Returns whether `filter`, whose names must have been resolved, names an HSM's cluster, key or
-    /// user, or the operation `UseHsmKey`.
-    pub fn is_hsm_search(filter: &Filter) -> bool {
-        !is_general(filter) && filter.of_hsm_gaps().is_some()
-    }
-
-    /// Begins with no gap, for a search with `filter`.
+    /// Begins with no gap, for a search with `filter`, whose names must have been resolved.
     pub fn new(filter: &Filter, period: RangeInclusive<UnixMillis>) -> Self {
+        let of_gaps = filter.of_hsm_gaps();
+        let operations = filter.operations.iter().filter(|_| of_gaps.is_some());
+        let notes = operations.filter_map(|name| {
+            let kind = hsm_use_of(name).filter(|kind| !kind.eq_ignore_ascii_case(name))?;
+            Some(format!(
+                "An HSM does not count {name} separately, so this search finds all uses of HSM keys of the kind \"{kind}\"."
+            ))
+        });
         Self {
             period,
             seeks_denials: filter.outcome != Some(OutcomeFilter::Success),
-            of_gaps: filter.of_hsm_gaps(),
-            is_general: is_general(filter),
+            notes: notes.collect(),
+            of_gaps,
             reasons: BTreeSet::new(),
             logged_until: None,
         }
@@ -74,9 +75,10 @@ impl HsmGaps {
         is_searched: impl Fn(&HsmProgress) -> bool,
         now: UnixMillis,
     ) {
-        if !self.is_general && self.of_gaps.is_none() {
+        let Some(of_gaps) = &self.of_gaps else {
             return;
-        }
+        };
+        let cluster = of_gaps.resource.as_ref();
         let all = progress.unwrap_or_else(|error| {
             self.reasons.insert(format!(
                 "Recent uses of HSM keys may be missing, because the progress of the HSMs cannot be read: {error}."
@@ -90,24 +92,23 @@ impl HsmGaps {
                 true => UnixMillis(now.0.saturating_sub(UnixMillis(0).plus(PROGRESS_AGE_MAX).0)),
                 false => stored.min(now),
             };
-            let of_gaps = self.of_gaps.as_ref();
-            if until > *self.period.end()
-                || of_gaps.is_some_and(|filter| !filter.concerns_cluster(&run.cluster))
-            {
+            if until > *self.period.end() || cluster.is_some_and(|id| *id != run.cluster) {
                 continue;
             }
             if is_ahead || run.is_stalled(now) {
                 let cause = match is_ahead {
                     true => "the clock of its server was ahead",
-                    false => "the HSM has a backlog, or its server is stopped or sealed",
+                    false => {
+                        "the HSM has a backlog, its server is stopped or sealed, or the upgrade from 0.7.0 is not finalized"
+                    }
                 };
                 self.reasons.insert(format!(
-                    "Uses of the keys of {} on {} from {} on may not be recorded (not-logged): {cause}. Only a search that ends before that time is complete.",
+                    "Uses of the keys of {} on {} from {} on may not be recorded (not-logged): {cause}. Only a search that ends before that time is complete, {BY_ARN}.",
                     run.cluster,
                     run.hsm,
                     iso8601(until),
                 ));
-            } else if self.of_gaps.is_some() {
+            } else {
                 self.logged_until = Some(self.logged_until.map_or(until, |known| known.min(until)));
             }
         }
@@ -118,27 +119,16 @@ impl HsmGaps {
         self.reasons.insert(FURTHER.to_owned());
     }
 
-    /// Returns the reasons why the search is incomplete, and a note that leaves it complete.
-    pub fn into_reasons_and_note(self) -> (BTreeSet<String>, Option<String>) {
-        if self.is_general {
-            let may_lack_uses = !self.reasons.is_empty() || self.logged_until.is_some();
-            return (
-                BTreeSet::new(),
-                may_lack_uses.then(|| GENERAL_NOTE.to_owned()),
-            );
-        }
-        let note = self.logged_until.map(|time| {
+    /// Returns the reasons why the search is incomplete, and the notes that leave it complete.
+    pub fn into_reasons_and_notes(mut self) -> (BTreeSet<String>, Vec<String>) {
+        self.notes.extend(self.logged_until.map(|time| {
             format!(
                 "Uses of HSM keys from {} on may not be logged yet.",
                 iso8601(time)
             )
-        });
-        (self.reasons, note)
+        }));
+        (self.reasons, self.notes)
     }
-}
-
-fn is_general(filter: &Filter) -> bool {
-    filter.operations.is_empty() && !filter.needs_synonyms() && filter.request.is_none()
 }
 
 /// Returns the period of a gap, its description, and whether it hides only denied uses.
@@ -150,7 +140,7 @@ fn describe(event: &str) -> Option<(RangeInclusive<UnixMillis>, String, bool)> {
         parse_iso8601(detail("until")?)?,
     );
     let reason = format!(
-        "Uses of the keys of {} from {} to {} may not be recorded ({}). Only a search before or after that period is complete.",
+        "Uses of the keys of {} from {} to {} may not be recorded ({}). Only a search before or after that period is complete, {BY_ARN}.",
         detail("clusterId")?,
         iso8601(from),
         // Searches begin at whole seconds, so one that begins at this time is past the gap.

@@ -64,7 +64,7 @@ pub struct Arguments {
     /// key (label or reference)
     #[arg(long, visible_alias = "resource", value_name = "NAME")]
     key: Option<String>,
-    /// Only this operation, such as Decrypt; repeat it for several
+    /// Only this operation, such as Decrypt, and such uses of HSM keys; repeat it for several
     #[arg(long, value_name = "NAME")]
     operation: Vec<String>,
     /// Only records from this UTC date, or a time such as 2026-11-01T12:00:00Z

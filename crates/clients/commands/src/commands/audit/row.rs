@@ -6,6 +6,7 @@ use serde_json::Value;
 use strongroom_audit::cloudtrail::{
     OPERATOR, OPERATOR_LOGIN, RESOURCE_ARNS, STARTED_BY, denied_resource, without_controls,
 };
+use strongroom_base::id::key_reference;
 
 use crate::table::printable;
 
@@ -214,8 +215,10 @@ impl Row {
         };
         let key = match self.hsm_detail("object").parse::<u64>() {
             Ok(0) | Err(_) => String::new(),
-            Ok(handle) => format!("{handle:#018x}"),
+            Ok(handle) => key_reference(handle),
         };
+        let approvers = items(self.hsm_details().and_then(|all| all.get("approvers")));
+        let approvers = Vec::from_iter(approvers.iter().filter_map(Value::as_str));
         let remarks = [
             ("key", key),
             ("keys", plain("keys")),
@@ -227,7 +230,7 @@ impl Row {
             ("from", plain("from")),
             ("to", plain("until")),
             ("cause", plain("cause")),
-            ("approved by", plain("approvers")),
+            ("approved by", approvers.join(",")),
             ("approval", plain("approvalKind")),
             ("text", quoted("approved")),
         ];

@@ -8,8 +8,9 @@ use strongroom_audit::cloudtrail::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_core::audit::hsm_progress::{self, HsmProgress, ProgressFile};
+use strongroom_core::audit::log::shrinking::compress;
 
-use super::search::{call, log_of};
+use super::search::{call, log_of, search_forward};
 use super::*;
 use crate::history::forward::ForwardScan;
 use crate::search::HsmGaps;
@@ -22,6 +23,12 @@ fn records() -> Vec<Record> {
     let (from, until) = (iso8601(UnixMillis(2000)), iso8601(UnixMillis(4000)));
     let gap = [("from", &*from), ("until", &*until), ("cause", "killed")];
     let of_key = |handle, label, user| [("object", handle), ("label", label), ("user", user)];
+    let kinds = [(2, "sign"), (4, "decrypt"), (5, "derive"), (6, "decrypt")];
+    let kind = |number| {
+        kinds
+            .into_iter()
+            .find_map(|(at, kind)| (at == number).then_some(("use", kind)))
+    };
     let events = [
         (1, "CN_GENERATE_KEY", FIRST, of_key("26", "old", "ann")),
         (2, USE_HSM_KEY, FIRST, of_key("26", "old", "ann")),
@@ -31,14 +38,19 @@ fn records() -> Vec<Record> {
         (6, USE_HSM_KEY, SECOND, of_key("26", "other", "cem")),
         (9000, HSM_USE_GAP, FIRST, gap),
     ];
-    Vec::from(events.map(|(number, operation, cluster, details)| Record {
-        service: "cloudhsm".to_owned(),
-        operation: operation.to_owned(),
-        identity: Identity::internal(),
-        details: Some(Value::texts(
-            details.into_iter().chain([("clusterId", cluster)]),
-        )),
-        ..call(number)
+    Vec::from(events.map(|(number, operation, cluster, details)| {
+        Record {
+            service: "cloudhsm".to_owned(),
+            operation: operation.to_owned(),
+            identity: Identity::internal(),
+            details: Some(Value::texts(
+                details
+                    .into_iter()
+                    .chain([("clusterId", cluster)])
+                    .chain(kind(number)),
+            )),
+            ..call(number)
+        }
     }))
 }
 
@@ -66,7 +78,7 @@ fn search(log: &Log, mut filter: Filter, (start, end): (i64, i64)) -> (Vec<i64>,
     for (_, event) in filter.of_hsm_gaps().iter().flat_map(select) {
         gaps.add(&event);
     }
-    (numbers, gaps.into_reasons_and_note().0.len())
+    (numbers, gaps.into_reasons_and_notes().0.len())
 }
 
 fn of_key(name: &str) -> Filter {
@@ -84,47 +96,129 @@ fn a_label_finds_its_key_under_every_label_and_in_no_other_cluster() {
         ("old", vec![1, 2, 3, 4], 1),
         ("new", vec![1, 2, 3, 4], 1),
         ("backup-key", vec![5], 1),
-        ("other", vec![6], 0),
-        ("New", vec![], 0),
+        // A cluster can have a key whose label it has never logged.
+        ("other", vec![6], 1),
+        ("New", vec![], 1),
         ("0x000000000000001a", vec![1, 2, 3, 4, 6], 1),
         ("cluster-bbbbbbbbbbb/0x1a", vec![6], 0),
         (SECOND, vec![6], 0),
+        (FIRST, vec![1, 2, 3, 4, 5, 9000], 1),
     ] {
         let found = search(&log, of_key(name), (0, 5000));
         assert_eq!(found, (numbers, gaps), "{name}");
     }
 }
 
+fn of_principal(name: &str) -> Filter {
+    Filter {
+        principal: Some(name.to_owned()),
+        ..Filter::default()
+    }
+}
+
+fn with_operation(name: &str, filter: Filter) -> Filter {
+    Filter {
+        operations: vec![name.to_owned()],
+        ..filter
+    }
+}
+
 #[test]
 fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
-    let log = log_of(&records());
-    let of_user = Filter {
-        principal: Some("Bob".to_owned()),
-        ..Filter::default()
-    };
+    let mut all = records();
+    let key = format!("arn:aws:kms:{REGION}:{ACCOUNT}:key/");
+    let (of_kms, of_key_store) = (format!("{key}1"), format!("{key}2"));
+    for label in [of_key_store.as_str(), "cluster-signingkeys"] {
+        let details = [("clusterId", SECOND), ("object", "28"), ("label", label)];
+        all.push(Record {
+            details: Some(Value::texts(details)),
+            ..records().remove(0)
+        });
+    }
+    let log = log_of(&all);
+    for (period, gaps) in [
+        ((0, 1999), 0),
+        ((0, 2000), 1),
+        ((2500, 3000), 1),
+        ((4000, 5000), 1),
+        ((5000, 10_000), 0),
+    ] {
+        assert_eq!(search(&log, of_key("new"), period).1, gaps, "{period:?}");
+    }
     let denied = Filter {
         outcome: Some(OutcomeFilter::Denied),
         ..Filter::default()
     };
-    let with_operation = |name: &str, filter: Filter| Filter {
-        operations: vec![name.to_owned()],
-        ..filter
+    let of_request = Filter {
+        request: Some("1".to_owned()),
+        ..Filter::default()
     };
-    for (filter, period, gaps) in [
-        (of_key("new"), (0, 1999), 0),
-        (of_key("new"), (0, 2000), 1),
-        (of_key("new"), (2500, 3000), 1),
-        (of_key("new"), (4000, 5000), 1),
-        (of_key("new"), (5000, 10_000), 0),
-        (of_user, (0, 5000), 1),
-        (with_operation("CN_LOGIN", of_key("new")), (0, 5000), 0),
-        (with_operation(USE_HSM_KEY, Filter::default()), (0, 5000), 1),
-        (Filter::default(), (0, 5000), 0),
-        (denied.clone(), (0, 5000), 0),
-        (with_operation(USE_HSM_KEY, denied), (0, 5000), 1),
+    for (filter, gaps) in [
+        (Filter::default(), 1),
+        (denied, 1),
+        (of_request, 0),
+        (of_principal("Bob"), 1),
+        (of_principal(ACCOUNT), 1),
+        (of_principal("arn:aws:iam::111122223333:user/bob"), 0),
+        (of_key("alias/new"), 0),
+        (of_key(&of_kms), 0),
+        (of_key(&of_key_store), 1),
+        (of_key("cluster-signingkeys"), 1),
+        (with_operation(USE_HSM_KEY, Filter::default()), 1),
+        (with_operation("Decrypt", Filter::default()), 1),
+        (with_operation("Unwrap", of_key("new")), 1),
+        (with_operation("CN_LOGIN", of_key("new")), 0),
+        (with_operation("CreateKey", Filter::default()), 0),
     ] {
-        let (_, found) = search(&log, filter.clone(), period);
-        assert_eq!(found, gaps, "{filter:?} {period:?}");
+        assert_eq!(
+            search(&log, filter.clone(), (0, 5000)).1,
+            gaps,
+            "{filter:?}"
+        );
+    }
+}
+
+#[test]
+fn an_operation_finds_the_totals_of_its_kind_and_says_if_they_include_others() {
+    let log = log_of(&records());
+    super::search::summarize(&log, 1);
+    for (operation, numbers, notes) in [
+        ("Decrypt", vec![4, 6], 0),
+        ("SIGN", vec![2], 0),
+        ("Encrypt", vec![], 0),
+        ("GenerateMac", vec![2], 1),
+        ("DeriveSharedSecret", vec![5], 1),
+    ] {
+        let filter = with_operation(operation, Filter::default());
+        let gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(9));
+        assert_eq!(gaps.into_reasons_and_notes().1.len(), notes, "{operation}");
+        assert_eq!(search(&log, filter, (0, 9)).0, numbers, "{operation}");
+    }
+}
+
+#[test]
+fn a_person_is_found_among_the_approvers() {
+    let names = Value::List(vec!["bob".into(), "cem".into()]);
+    let details = vec![
+        ("user".to_owned(), "ann".into()),
+        ("approvers".to_owned(), names),
+    ];
+    let log = log_of(&[Record {
+        details: Some(Value::Object(details)),
+        ..records().remove(2)
+    }]);
+    super::search::summarize(&log, 1);
+    for (name, numbers) in [
+        ("ann", vec![3]),
+        ("Bob", vec![3]),
+        ("cem", vec![3]),
+        ("dan", vec![]),
+    ] {
+        assert_eq!(
+            search(&log, of_principal(name), (0, 9)).0,
+            numbers,
+            "{name}"
+        );
     }
 }
 
@@ -150,28 +244,39 @@ fn a_label_is_found_as_it_was_given() {
 }
 
 #[test]
-fn a_search_finds_the_totals_that_began_in_its_period_and_were_logged_later() {
-    let mut all = records();
+fn a_search_finds_the_totals_and_gaps_that_began_in_its_period_and_were_logged_later() {
+    let mut all = Vec::from_iter((5000..6500).map(call));
+    all.push(records().remove(6));
     for (number, first) in [(9001, 3000), (9002, 4000)] {
         let first = iso8601(UnixMillis(first));
         let details = [("clusterId", FIRST), ("object", "26"), ("first", &first)];
         all.push(Record {
-            time: UnixMillis(number),
+            event_id: call(number).event_id,
+            time: call(number).time,
             details: Some(Value::texts(details)),
             ..records().remove(1)
         });
     }
-    let mut filter = Filter {
-        operations: vec![USE_HSM_KEY.to_owned(), HSM_USE_GAP.to_owned()],
-        ..Filter::default()
-    };
-    let end = UnixMillis(3999);
-    assert_eq!(Filter::default().include_late_totals(end), end);
-    assert_eq!(filter.include_late_totals(end), UnixMillis(i64::MAX));
-    assert_eq!(
-        search(&log_of(&all), filter, (0, end.0)).0,
-        [2, 4, 5, 6, 9001]
-    );
+    // The three late events have the second segment to themselves.
+    let log = log_of(&all);
+    compress(log.path(), &log.segment(2)).unwrap();
+    super::search::summarize(&log, 2);
+    for (includes_late_events, numbers) in [(true, vec![9001, 9000]), (false, vec![])] {
+        let query = Query {
+            filter: Some(Filter {
+                includes_late_events,
+                ..Filter::default()
+            }),
+            end: UnixMillis(3999),
+            ..everything()
+        };
+        let ids = Vec::from_iter(numbers.into_iter().map(|number| call(number).event_id));
+        assert_eq!(
+            super::search::search(&mut Known::default(), &log, &query),
+            ids
+        );
+        assert_eq!(search_forward(&log, &query), (ids, 0));
+    }
 }
 
 #[test]
@@ -203,13 +308,12 @@ fn a_stalled_hsm_makes_a_search_incomplete_and_a_healthy_one_gives_a_note() {
         });
         file.write(folder.path(), runs.into()).unwrap();
         let _server = is_running.then_some(file);
-        let mut filter = of_key(FIRST);
-        filter.synonyms.concerns_hsm = true;
+        let filter = of_key(FIRST);
         let mut gaps = HsmGaps::new(&filter, UnixMillis(i64::MIN)..=UnixMillis(end));
         gaps.add_progress(hsm_progress::read(folder.path()), |_| true, UnixMillis(now));
-        let (reasons, note) = gaps.into_reasons_and_note();
+        let (reasons, notes) = gaps.into_reasons_and_notes();
         assert_eq!(
-            (reasons.len(), usize::from(note.is_some())),
+            (reasons.len(), notes.len()),
             expected,
             "{is_running} {is_behind} {now} {end}"
         );
@@ -217,17 +321,12 @@ fn a_stalled_hsm_makes_a_search_incomplete_and_a_healthy_one_gives_a_note() {
 }
 
 #[test]
-fn a_search_that_names_no_hsm_gets_at_most_a_note() {
-    let denied = Filter {
-        outcome: Some(OutcomeFilter::Denied),
-        ..Filter::default()
-    };
-    for (filter, is_behind, has_note) in [
-        (denied.clone(), true, true),
-        (denied, false, true),
-        (Filter::default(), true, true),
-        (Filter::default(), false, false),
-        (of_key("alias/of-kms"), true, false),
+fn a_stall_concerns_every_search_that_could_return_a_use_of_its_cluster() {
+    for (filter, expected) in [
+        (Filter::default(), 1),
+        (of_key("never-logged"), 1),
+        (of_key(SECOND), 0),
+        (of_key("alias/of-kms"), 0),
     ] {
         let run = HsmProgress {
             account: String::new(),
@@ -235,15 +334,14 @@ fn a_search_that_names_no_hsm_gets_at_most_a_note() {
             cluster: FIRST.to_owned(),
             hsm: "hsm-a".to_owned(),
             complete_until: 5000,
-            is_behind,
+            is_behind: true,
         };
         let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(8000));
         gaps.add_progress(Ok(vec![run]), |_| true, UnixMillis(9000));
-        let (reasons, note) = gaps.into_reasons_and_note();
         assert_eq!(
-            (reasons.len(), note.is_some()),
-            (0, has_note),
-            "{filter:?} {is_behind}"
+            gaps.into_reasons_and_notes().0.len(),
+            expected,
+            "{filter:?}"
         );
     }
 }
@@ -261,6 +359,6 @@ fn a_sum_of_denied_uses_hides_no_success() {
         };
         let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(9));
         gaps.add(&event);
-        assert_eq!(gaps.into_reasons_and_note().0.len(), expected);
+        assert_eq!(gaps.into_reasons_and_notes().0.len(), expected);
     }
 }

@@ -88,7 +88,7 @@ pub(super) fn summarize(log: &Log, segment: u64) {
 }
 
 /// Returns the IDs that the search of a data folder finds, newest first, and its faults.
-fn search_forward(log: &Log, query: &Query) -> (Vec<String>, usize) {
+pub(super) fn search_forward(log: &Log, query: &Query) -> (Vec<String>, usize) {
     let segments = strongroom_core::audit::log::segments(log.path()).unwrap();
     let segments = Vec::from_iter(segments.into_iter().map(|(_, path)| path));
     let (mut ids, mut progress) = (Vec::new(), |_| {});
@@ -107,7 +107,7 @@ fn search_forward(log: &Log, query: &Query) -> (Vec<String>, usize) {
     (ids, scan.faults.len() + scan.unfetched.len())
 }
 
-fn search(known: &mut Known, log: &Log, query: &Query) -> Vec<String> {
+pub(super) fn search(known: &mut Known, log: &Log, query: &Query) -> Vec<String> {
     let (mut ids, mut cursor) = (Vec::new(), None);
     loop {
         let page = scan::page(known, log.path(), query, cursor, 3).unwrap();

@@ -32,7 +32,7 @@ fn a_line_names_its_people_and_resources() {
         (
             json!({"userIdentity": server, "eventSource": "cloudhsm.amazonaws.com",
                 "eventName": "CN_SET_M_VALUE", "serviceEventDetails": {"user": "cu", "object": "0",
-                    "approvers": "ann,bob", "approved": "A: 1\nB: 2\n", "approvalKind": "request"}}),
+                    "approvers": ["ann", "bob"], "approved": "A: 1\nB: 2\n", "approvalKind": "request"}}),
             r#"cloudhsm:CN_SET_M_VALUE cu - Success approved by ann,bob approval request text "A: 1; B: 2""#,
         ),
         (
