@@ -276,7 +276,14 @@ pub(crate) async fn publish(core: &Core) -> Result<(), Failure> {
         .records
         .all_readable::<HsmCoverageRecord>(Table::HsmUseCoverage)?;
     let mut open = Vec::new();
-    if !stored.records.is_empty() {
+    if !is_stored(core)? {
+        // Any HSM may be one of 0.7.0, so none has made progress.
+        for cluster in core.records.all_hsm_clusters()?.records {
+            let cluster = &cluster.record;
+            let hsms = cluster.hsms.iter();
+            open.extend(hsms.map(|hsm| progress_of(cluster, &hsm.id, cluster.created, true)));
+        }
+    } else if !stored.records.is_empty() {
         for cluster in core.records.all_hsm_clusters()?.records {
             let mut records = stored.records.iter().map(|stored| &stored.record);
             if let Some(record) =
@@ -297,17 +304,48 @@ pub(crate) async fn publish(core: &Core) -> Result<(), Failure> {
 }
 
 fn open_runs(cluster: &HsmClusterRecord, record: &HsmCoverageRecord) -> Vec<HsmProgress> {
-    let name = ResourceName::of_cluster(cluster);
     let open = record.hsms.iter().filter(|progress| progress.run.is_some());
-    open.map(|progress| HsmProgress {
+    open.map(|run| {
+        progress_of(
+            cluster,
+            &run.hsm,
+            run.complete_until,
+            run.behind_since.is_some(),
+        )
+    })
+    .collect()
+}
+
+fn progress_of(
+    cluster: &HsmClusterRecord,
+    hsm: &str,
+    complete_until: Millis,
+    is_behind: bool,
+) -> HsmProgress {
+    let name = ResourceName::of_cluster(cluster);
+    HsmProgress {
         account: name.account.to_string(),
         region: name.region.as_str().to_owned(),
         cluster: cluster.id.clone(),
-        hsm: progress.hsm.clone(),
-        complete_until: progress.complete_until.0,
-        is_behind: progress.behind_since.is_some(),
-    })
-    .collect()
+        hsm: hsm.to_owned(),
+        complete_until: complete_until.0,
+        is_behind,
+    }
+}
+
+/// Returns the changes that log a gap for each open run of `cluster`. They belong in the commit
+/// that deletes it, because nothing finds those runs afterwards.
+pub(crate) fn final_gaps(core: &Core, cluster: &HsmClusterRecord) -> Result<Changes, Failure> {
+    let (_, record) = core
+        .records
+        .read_replaceable::<HsmCoverageRecord>(&row(&cluster.storage_id))?;
+    let (mut changes, now) = (Changes::default(), core.env.clock.now());
+    for run in record.iter().flat_map(|record| open_runs(cluster, record)) {
+        let gap = GapCause::UncleanStop.gap(&run.hsm, UnixMillis(run.complete_until), now);
+        let event = use_events::of_gap(&core.env, cluster, &gap);
+        changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
+    }
+    Ok(changes)
 }
 
 /// Removes the coverage of deleted clusters, and the progress of deleted and zeroized HSMs. No

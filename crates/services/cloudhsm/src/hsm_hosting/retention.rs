@@ -17,6 +17,7 @@ use strongroom_store::Expect;
 
 use super::backups;
 use super::events;
+use crate::coverage;
 use crate::queries::HsmQueries;
 use crate::queries::HsmWrites;
 use crate::queries::ResourceName;
@@ -49,7 +50,7 @@ pub(super) async fn delete_cluster(
         }
     }
     backups::erase_cluster(core, cluster).await?;
-    let changes = Changes::default().delete_hsm_cluster(found);
+    let changes = coverage::final_gaps(core, cluster)?.delete_hsm_cluster(found);
     core.records.commit(changes).await
 }
 

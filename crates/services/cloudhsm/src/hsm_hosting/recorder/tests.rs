@@ -2,7 +2,7 @@ use std::sync::Mutex;
 
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use strongroom_audit::Outcome;
-use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY};
+use strongroom_audit::cloudtrail::{HSM_USE_GAP, USE_HSM_KEY, hsm_use_of};
 use strongroom_core::audit::hsm_progress;
 use strongroom_core::metrics::Metrics;
 use strongroom_core::storage::repository::Changes;
@@ -15,6 +15,7 @@ use strongroom_store::{Expect, Marker, StoreVersion};
 
 use super::*;
 use crate::hsm_hosting::lifecycle::tests::store_cluster;
+use crate::hsm_hosting::retention;
 use crate::inventory::{self, InventoryError};
 use crate::queries::HsmWrites;
 use crate::records::HsmRecord;
@@ -262,6 +263,38 @@ async fn an_open_run_becomes_a_gap_whether_or_not_its_hsm_starts_again() {
         coverage::sweep(&fixture.bench.core).await.unwrap();
         fixture.run_to_end(MockHsm::default()).await;
         fixture.expect_gap("unclean-stop");
+    }
+}
+
+#[tokio::test]
+async fn deleting_a_cluster_logs_the_gap_of_each_open_run() {
+    let fixture = Fixture::new().await;
+    fixture.run_to_end(MockHsm::default()).await;
+    fixture.abandon_run("hsm-dead").await;
+    let core = &fixture.bench.core;
+    let name = crate::queries::ResourceName::of_cluster(&fixture.cluster);
+    let stored = core.records.hsm_cluster(&name).unwrap().unwrap();
+    retention::delete_cluster(core, &stored).await.unwrap();
+    coverage::sweep(core).await.unwrap();
+    let gaps = fixture.records(HSM_USE_GAP);
+    let hsms = Vec::from_iter(gaps.iter().map(|gap| detail(gap, "hsmId")));
+    assert_eq!(hsms, ["hsm-dead"]);
+}
+
+#[tokio::test]
+async fn every_hsm_is_stalled_until_the_upgrade_is_finalized() {
+    let bench = Bench::new().await;
+    store_cluster(&bench, &[HSM]).await;
+    coverage::publish(&bench.core).await.unwrap();
+    let progress = hsm_progress::read(bench.core.audit.folder()).unwrap();
+    let stalls = Vec::from_iter(progress.iter().map(|run| (run.hsm.as_str(), run.is_behind)));
+    assert_eq!(stalls, [(HSM, true)]);
+}
+
+#[test]
+fn a_search_knows_every_kind_of_use() {
+    for kind in KeyUse::ALL {
+        assert_eq!(hsm_use_of(kind.name()), Some(kind.name()));
     }
 }
 
