@@ -165,31 +165,21 @@ def test_an_mfa_device_is_registered_after_an_abandoned_attempt(console: Console
 @pytest.mark.long
 def test_a_reader_learns_the_missing_permission_and_keeps_the_input(console: Console, account: Account) -> None:
     user = account.user("alice", allow("iam:Get*", "iam:List*"))
-    key, credentials = user["AccessKeyId"], "users/alice?tab=credentials"
     account.role("batch")
     trust = policy({"Effect": "Allow", "Principal": {"AWS": user["Arn"]}, "Action": "sts:AssumeRole"})
     document = {"Policy document": policy(allow("*"))}
     console.sign_in(user, "users")
-    for view, before, fields, after, permission in [
-        ("users", ["Create user"], {"User name": "x"}, ["Create user"], "CreateUser"),
-        ("groups", ["Create group"], {"Group name": "x"}, ["Create group"], "CreateGroup"),
-        ("roles?create", [], {"Role name": "x"}, ["Review", "Create role"], "CreateRole"),
-        ("policies?create", [], {"Policy name": "x", **document}, ["Review", "Create policy"], "CreatePolicy"),
-        ("users/alice/policy?name=inline", [], document, ["Review changes", "Save changes"], "PutUserPolicy"),
-        ("roles/batch/trust", [], {"Trust policy": trust}, ["Review changes", "Save changes"], "UpdateAssumeRole"),
-        ("roles/batch", ["Attach policy"], {}, ["Select AdministratorAccess", "Attach policy"], "AttachRolePolicy"),
-        ("users/alice?tab=groups", ["Add to group"], {"Group name": "x"}, ["Add to group"], "AddUserToGroup"),
-        (credentials, ["Create access key"], {}, ["Create access key"], "CreateAccessKey"),
-        (credentials, [f"Deactivate {key}"], {}, ["Deactivate"], "UpdateAccessKey"),
-        (credentials, [f"Delete {key}"], {}, ["Delete"], "DeleteAccessKey"),
-        (credentials, ["Register MFA device"], {}, ["Next"], "CreateVirtualMFADevice"),
+    for view, fields, buttons, permission in [
+        ("roles?create", {"Role name": "x"}, ["Review", "Create role"], "CreateRole"),
+        ("policies?create", {"Policy name": "x", **document}, ["Review", "Create policy"], "CreatePolicy"),
+        ("users/alice/policy?name=inline", document, ["Review changes", "Save changes"], "PutUserPolicy"),
+        ("roles/batch/trust", {"Trust policy": trust}, ["Review changes", "Save changes"], "UpdateAssumeRole"),
     ]:
         console.page.evaluate("document.querySelector('[data-edited]')?.removeAttribute('data-edited')")
         console.open(view)
-        console.click(*before)
         for label, text in fields.items():
             console.field(label).fill(text)
-        console.click(*after)
+        console.click(*buttons)
         expect(console.alert).to_contain_text(f"iam:{permission}")
         for label, text in fields.items():
             expect(console.field(label)).to_have_value(text)

@@ -13,7 +13,6 @@ from console_page import check_accessible_in_light_and_dark_and_narrow as check_
 from console_server import Account, allow
 from playwright.sync_api import Locator, expect
 
-KEYS_MAX = 100
 CONDITIONS_MAX = 100
 OMISSION = """async (count) => {
   const { omissionNotice } = await import("/views/monitoring/health.js");
@@ -79,25 +78,36 @@ def test_an_unreadable_section_is_never_all_clear(console: Console, account: Acc
     # The sections that the user may not open are absent.
     expect(console.main.get_by_role("heading", level=2)).to_have_count(2)
     assert all_clear(console) == []
+    assert account.access.search_events(Outcome="denied")["Events"] == []
     check_accessible(console)
 
 
-@pytest.mark.long
-def test_a_partial_search_says_so(console: Console, account: Account) -> None:
-    with ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda _: account.kms.create_key(), range(KEYS_MAX)))
-    doomed, spared = account.key("doomed"), account.key("spared")
-    for key in (doomed, spared):
-        account.kms.schedule_key_deletion(KeyId=key)
+def test_the_earliest_deletion_is_first_among_many_and_no_other_key_is_listed(
+    console: Console, account: Account
+) -> None:
+    def doom(_: int) -> None:
+        account.kms.schedule_key_deletion(KeyId=account.kms.create_key()["KeyMetadata"]["KeyId"])
+
+    sooner, spared = account.key("sooner"), account.key("spared")
+    account.kms.schedule_key_deletion(KeyId=sooner, PendingWindowInDays=7)
+    account.kms.schedule_key_deletion(KeyId=spared, PendingWindowInDays=7)
     account.kms.cancel_key_deletion(KeyId=spared)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(doom, range(150)))
     console.sign_in(account.root, "home")
-    keys = section(console, "Keys pending deletion")
-    expect(keys).to_contain_text("This list may be incomplete")
-    expect(keys.get_by_role("link")).to_have_text(["doomed"])
-    assert "No alarm is firing" in all_clear(console)
-    with account.server.fault(operations=["DescribeKey"], account=account.id, error="AccessDeniedException"):
-        console.click("Refresh")
-        # Only the two keys of the event history are described.
-        expect(keys.locator(".unknown")).to_have_count(2)
+    keys, rows = section(console, "Keys pending deletion"), console.rows("Keys pending deletion")
+    expect(rows).to_contain_text(["sooner", *["in 30 days"] * 4])
+    expect(keys).to_contain_text("1\N{EN DASH}5 of 151")
+
+    console.choose_from_account_menu("Sign out")
+    described = allow("kms:DescribeKey", Resource=account.describe(sooner)["Arn"])
+    console.sign_in(account.user("erin", allow("kms:ListKeys"), described), "home")
+    expect(rows).to_contain_text([sooner])
+    expect(rows).to_have_count(1)
+    expect(keys).to_contain_text("151 keys could not be checked")
+    assert account.access.search_events(Outcome="denied")["Events"] == []
+
+
+def test_a_list_of_conditions_says_if_it_may_be_cut_off(console: Console) -> None:
     assert console.page.evaluate(OMISSION, CONDITIONS_MAX - 1) == ""
     assert "only the first 100" in console.page.evaluate(OMISSION, CONDITIONS_MAX)

@@ -57,7 +57,8 @@ def test_an_auditor_counts_sorts_filters_and_exports(
     expect(console.main).to_contain_text("1\N{EN DASH}20 of 45")
     events = AccessApi(account.server.endpoint, account.id).search_events(Principal=auditor["Arn"])["Events"]
     names = [event["EventName"] for event in events if not event["EventSource"].startswith(("sts", "iam"))]
-    assert sorted(names) == ["DescribeOwnAccess", "SearchKeys"]
+    # One call asks about the page, and one about the links of all its rows.
+    assert sorted(names) == ["DescribeOwnAccess", "DescribeOwnAccess", "SearchKeys"]
     console.click("Next page", "Next page")
     expect(rows).to_contain_text(["app-40", "app-41", "app-42", "app-43", "kms:DescribeKey is denied"])
     with console.page.expect_download() as download:

@@ -52,8 +52,8 @@ def test_go_to_needs_no_permission_to_list(console: Console, account: Account) -
         expect(console.heading).to_have_text(title)
     console.click("Region: eu-west-1")
     console.page.get_by_role("link", name="us-west-2").click()
-    expect(console.alert).to_contain_text("kms:ListKeys")
-    assert console.page.url.endswith("#/us-west-2/keys")
+    expect(console.heading).to_have_text("Home")
+    assert console.page.url.endswith("#/us-west-2/home")
 
 
 def test_the_command_shown_makes_the_same_change(console: Console, account: Account) -> None:

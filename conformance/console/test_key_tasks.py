@@ -77,11 +77,10 @@ def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, a
 
 @pytest.mark.long
 def test_with_too_few_permissions_the_missing_one_is_named(console: Console, account: Account) -> None:
-    key, other = account.key("backups", MultiRegion=True), account.key("other")
+    key = account.key("backups", MultiRegion=True)
     console.sign_in(account.user("alice", allow("kms:Describe*", "kms:Get*", "kms:List*")), f"keys/{key}?tab=aliases")
-    console.click("Move alias/backups", "Select other", "Move alias")
-    expect(console.alert).to_contain_text("kms:UpdateAlias")
-    expect(console.field("Target key ID")).to_have_value(other)
+    expect(console.rows("Aliases")).to_have_count(1)
+    expect(console.button("Move alias/backups")).to_have_count(0)
     console.open(f"keys/{key}/replicate")
     console.field("Replica Region").fill("eu-west-1")
     console.click("Create replica")

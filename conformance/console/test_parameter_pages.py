@@ -58,7 +58,7 @@ def test_a_denied_list_is_named_and_the_other_is_shown(
     account.client("secretsmanager").create_secret(Name="secret")
     console.sign_in(account.user("alice", allow("*"), deny(denied)), "secrets")
     check_names(console, shown)
-    expect(console.alert).to_contain_text(denied)
+    expect(console.main).to_contain_text(f"because you lack {denied}")
     console.open("parameters/%2Fparameter")
     console.click("Reveal")
     expect(console.main.get_by_role("group", name="parameter value")).to_have_text("first")

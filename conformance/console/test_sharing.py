@@ -88,8 +88,8 @@ def test_a_lead_shares_one_secret_and_a_colleague_reads_only_that(
         expect(own.page.get_by_role("tab")).to_have_text(["How to use", "Versions", "Tags"])
         expect(own.button("Give access")).to_have_count(0)
         own.open("secrets/billing%2Fdb-admin")
-        colleague.choose(own.button("Reveal"))
-        expect(own.alert.last).to_contain_text("secretsmanager:GetSecretValue")
+        expect(own.alert).to_contain_text("Access denied")
+        expect(own.button("Reveal")).to_have_count(0)
     check_unreadable(account, erin, "billing/db-admin")
 
     console.open("secrets/billing%2Fdb?tab=access")

@@ -27,7 +27,7 @@ def closed(address: str, shown: str, needs: str) -> View:
     return View(address, shown, needs, needs)
 
 
-def of_key(address: str, shown: str, reader_needs: str | None) -> View:
+def of_key(address: str, shown: str, reader_needs: str | None = None) -> View:
     return View(address, shown, "kms:DescribeKey", reader_needs)
 
 
@@ -40,22 +40,22 @@ VIEWS = {
     "keys": View("keys", "release-signing", "kms:ListKeys", "kms:ListAliases"),
     "managed-keys": View("managed-keys", "aws/secretsmanager", "kms:ListKeys", "kms:ListAliases"),
     "create-key": View("keys?create", "CloudHSM key store", None, None),
-    "key-policy": of_key("keys/{orders}", f"Customer orders and invoices{MARKUP}", "kms:GetKeyPolicy"),
-    "key-access": of_key("keys/{orders}?tab=access", "210987654321", "kms:GetKeyPolicy"),
-    "key-grants": of_key("keys/{orders}?tab=grants", f"app = orders{MARKUP}", "kms:ListGrants"),
-    "key-activity": of_key("keys/{orders}?tab=activity", "user/dave", "cloudtrail:LookupEvents"),
-    "key-rotation": of_key("keys/{orders}?tab=rotation", "24 of 25", "kms:GetKeyRotationStatus"),
-    "key-aliases": of_key("keys/{orders}?tab=aliases", ":alias/orders", "kms:ListAliases"),
-    "key-tags": of_key("keys/{orders}?tab=tags", TAG, "kms:ListResourceTags"),
-    "key-use": of_key("keys/{orders}?tab=use", "--key alias/orders", None),
-    "key-pending-deletion": of_key("keys/{doomed}", "will be deleted in 30 days", "kms:GetKeyPolicy"),
-    "key-imported": of_key("keys/{imported}?tab=rotation", "rotate only on demand", "kms:ListKeyRotations"),
+    "key-policy": of_key("keys/{orders}", f"Customer orders and invoices{MARKUP}"),
+    "key-access": of_key("keys/{orders}?tab=access", "210987654321"),
+    "key-grants": of_key("keys/{orders}?tab=grants", f"app = orders{MARKUP}"),
+    "key-activity": of_key("keys/{orders}?tab=activity", "user/dave"),
+    "key-rotation": of_key("keys/{orders}?tab=rotation", "24 of 25"),
+    "key-aliases": of_key("keys/{orders}?tab=aliases", ":alias/orders"),
+    "key-tags": of_key("keys/{orders}?tab=tags", TAG),
+    "key-use": of_key("keys/{orders}?tab=use", "--key alias/orders"),
+    "key-pending-deletion": of_key("keys/{doomed}", "will be deleted in 30 days"),
+    "key-imported": of_key("keys/{imported}?tab=rotation", "rotate only on demand"),
     "edit-policy-form": of_key("keys/{signing}/policy", "nightly-backup", "kms:GetKeyPolicy"),
     "edit-policy-json": of_key("keys/{orders}/policy", "Policy view", "kms:GetKeyPolicy"),
-    "import": of_key("keys/{unfilled}/import", "Upload the wrapped key material", None),
-    "public-key": of_key("keys/{signing}?tab=public-key", "BEGIN PUBLIC KEY", "kms:GetPublicKey"),
+    "import": of_key("keys/{unfilled}/import", "Upload the wrapped key material"),
+    "public-key": of_key("keys/{signing}?tab=public-key", "BEGIN PUBLIC KEY"),
     "replicate": of_key("keys/{backups}/replicate", "Replica Region", "is not authorized to perform: kms:"),
-    "replacement": of_key("keys/{orders}/replace", "This key may be compromised", None),
+    "replacement": of_key("keys/{orders}/replace", "This key may be compromised"),
     "deletion": of_key("keys/{orders}/delete", "orders/database", "kms:GetKeyLastUsage"),
     "approvals": closed("approvals", "No pending requests", "strongroom:ListApprovalRequests"),
     "key-stores": closed("key-stores", f"vault{MARKUP}", "kms:DescribeCustomKeyStores"),

@@ -1,7 +1,9 @@
 // Starts the console, and switches between the sign-in page and the views as the session changes.
 
+import { setCallGuard } from "./api/client.js";
 import { readConfig } from "./api/configuration.js";
 import { connect, disconnect } from "./api/worker.js";
+import { refuseDeniedRead } from "./app/offers.js";
 import { setDefaultRegion } from "./app/router.js";
 import { createShell } from "./app/shell.js";
 import { resumeRolePage, signInPage, unavailablePage } from "./app/sign-in.js";
@@ -19,6 +21,7 @@ async function start() {
   }
   const config = await readConfig();
   setDefaultRegion(config.region);
+  setCallGuard(refuseDeniedRead);
   window.addEventListener("hashchange", (event) => mayLeave(event) && shell?.render());
   window.addEventListener("beforeunload", confirmUnload);
   await connect((state) => show(config, state));

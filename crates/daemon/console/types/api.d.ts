@@ -124,6 +124,7 @@ interface OwnAccess {
   Permissions: HeldPermission[];
   OtherRegions: string[];
   DeniedActions: string[];
+  Results?: { DeniedActions: string[] }[];
 }
 
 interface EffectiveAccess {

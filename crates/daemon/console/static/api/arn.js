@@ -21,11 +21,11 @@ export function rootArn(account = session().account) {
 }
 
 /**
- * Returns the ARN of a resource in the current account and Region.
+ * Returns the ARN of a resource in the current account.
  * @param {string} service
  * @param {string} resource
  */
-export function localArn(service, resource) {
+export function localArn(service, resource, region = route().region) {
   const { partition, account } = session();
-  return `arn:${partition}:${service}:${route().region}:${account}:${resource}`;
+  return `arn:${partition}:${service}:${region}:${account}:${resource}`;
 }

@@ -10,6 +10,14 @@ const RETRY_MILLISECONDS = [500, 1000, 2000];
 /** IAM is a global service, which each partition signs for one Region. @type {Record<string, string>} */
 const IAM_REGIONS = { aws: "us-east-1", "aws-cn": "cn-north-1", "aws-us-gov": "us-gov-west-1" };
 
+/** @type {(operation: Operation, input: object, region: string) => Promise<void>} */
+let guard = async () => {};
+
+/** @param {typeof guard} check Runs before each call, and throws to prevent it. */
+export function setCallGuard(check) {
+  guard = check;
+}
+
 /**
  * @template {Operation} O
  * @param {O} operation
@@ -20,7 +28,10 @@ const IAM_REGIONS = { aws: "us-east-1", "aws-cn": "cn-north-1", "aws-us-gov": "u
 export async function call(operation, input = {}, region = route().region) {
   const signedFor = operation.startsWith("iam:") ? (IAM_REGIONS[session().partition] ?? region) : region;
   const send = async () => {
-    const result = await request({ type: "call", operation, input, region: signedFor }).catch((error) => {
+    const response = guard(operation, input, region).then(() =>
+      request({ type: "call", operation, input, region: signedFor }),
+    );
+    const result = await response.catch((error) => {
       // A call that makes several changes can fail after one of them.
       if (error.details?.isUncopied) dispatchEvent(new Event("uncopied"));
       if (error.details) Object.assign(error.details, { region, question: denialQuestion(operation, input) });

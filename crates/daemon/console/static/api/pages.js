@@ -103,20 +103,3 @@ export async function* concatPages(first, second) {
   yield yield* first;
   return yield* second;
 }
-
-/**
- * Splits pages, so that a later transformation handles at most `size` items at a time.
- * @template T
- * @param {AsyncGenerator<T[], T[]>} source
- * @param {number} size
- * @returns {AsyncGenerator<T[], T[]>}
- */
-export async function* splitPages(source, size) {
-  for (;;) {
-    const { done, value } = await source.next();
-    let start = 0;
-    for (; start + size < value.length; start += size) yield value.slice(start, start + size);
-    if (done) return value.slice(start);
-    yield value.slice(start);
-  }
-}

@@ -7,6 +7,7 @@ import { h } from "../ui/dom.js";
 import { field, input } from "../ui/fields.js";
 import { form } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
+import { opens } from "./offers.js";
 import { REGION_PATTERN, follow, href, route } from "./router.js";
 import { resolve } from "./routes.js";
 
@@ -22,7 +23,7 @@ export function regionMenu() {
   const regions = new Set([...(COMMON_REGIONS[session().partition] ?? []), region]);
   return menu(
     [icon("globe"), h("span", { class: "visually-hidden" }, "Region: "), region],
-    [...regions].map((name) => h("a", { href: sectionIn(name), "aria-current": name === region && "true" }, name)),
+    [...regions].map((name) => regionLink(name, name === region)),
     h("hr"),
     menuItem("Other Region", chooseRegion),
   );
@@ -31,6 +32,26 @@ export function regionMenu() {
 /** A resource belongs to one Region, so a change of Region leads to the section's list. @param {string} region */
 function sectionIn(region) {
   return href([resolve(route()).section?.name ?? "home"], {}, region);
+}
+
+/**
+ * @param {string} region
+ * @param {boolean} isCurrent
+ */
+function regionLink(region, isCurrent) {
+  /** @param {MouseEvent} event */
+  function onclick(event) {
+    if (isCurrent || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    changeTo(region);
+  }
+  return h("a", { href: sectionIn(region), "aria-current": isCurrent && "true", onclick }, region);
+}
+
+/** A person who may not open the section in that Region arrives at Home. @param {string} region */
+async function changeTo(region) {
+  const address = sectionIn(region);
+  follow((await opens(address)) ? address : href(["home"], {}, region));
 }
 
 function chooseRegion() {
@@ -42,7 +63,7 @@ function chooseRegion() {
       actions: [button("Cancel", close, "plain"), submitButton("Change Region")],
       submit: () => {
         dialog.close();
-        follow(sectionIn(name.value));
+        changeTo(name.value);
       },
     }),
   );

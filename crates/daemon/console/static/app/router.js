@@ -11,9 +11,9 @@ export function setDefaultRegion(region) {
   defaultRegion = region;
 }
 
-/** Parses the current address. */
-export function route() {
-  const [, path, query] = /^#?\/?([^?]*)\??(.*)$/s.exec(location.hash) ?? ["", "", ""];
+/** Parses an address, by default the current one. */
+export function route(address = location.hash) {
+  const [, path, query] = /^#?\/?([^?]*)\??(.*)$/s.exec(address) ?? ["", "", ""];
   const segments = path.split("/").filter(Boolean).map(decode);
   const hasRegion = new RegExp(`^${REGION_PATTERN}$`).test(segments[0] ?? "");
   return {

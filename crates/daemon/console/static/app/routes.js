@@ -52,12 +52,7 @@ export const NAVIGATION = [
       { name: "roles", label: "Roles", icon: "role", needs: ["iam:ListRoles"] },
       { name: "policies", label: "Policies", icon: "policy", needs: ["iam:ListPolicies"] },
       { name: "providers", label: "Identity providers", icon: "globe", needs: ["iam:ListOpenIDConnectProviders"] },
-      {
-        name: "explain",
-        label: "Explain access",
-        icon: "shield",
-        needs: ["strongroom:ExplainAccess", "iam:ListUsers"],
-      },
+      { name: "explain", label: "Explain access", icon: "shield", needs: ["strongroom:ExplainAccess"] },
       { name: "report", label: "Key report", icon: "policy", needs: ["kms:ListKeys"] },
     ],
   ],
@@ -72,7 +67,7 @@ export const NAVIGATION = [
       },
       { name: "audit", label: "Event history", icon: "audit", needs: ["cloudtrail:LookupEvents"] },
       { name: "trails", label: "Trails", icon: "audit", needs: ["cloudtrail:DescribeTrails"] },
-      { name: "usage", label: "Usage", icon: "chart", needs: ["cloudwatch:ListMetrics"] },
+      { name: "usage", label: "Usage", icon: "chart", needs: ["cloudwatch:GetMetricData"] },
       { name: "dashboards", label: "Dashboards", icon: "dashboard", needs: ["cloudwatch:ListDashboards"] },
       { name: "alarms", label: "Alarms", icon: "alarm", needs: ["cloudwatch:DescribeAlarms"] },
     ],
@@ -150,7 +145,44 @@ const VIEWS = {
 };
 
 /**
- * Returns the section and the view of an address. Either is undefined if the address is unknown.
+ * The views that need other actions than their section. Any one of them on the view's resource suffices.
+ * @type {Record<string, string[]>}
+ */
+const NEEDS = {
+  "keys?create": ["kms:CreateKey"],
+  "keys/*": ["kms:DescribeKey", "strongroom:ShareAccess"],
+  "keys/*/policy": ["kms:PutKeyPolicy"],
+  "keys/*/import": ["kms:ImportKeyMaterial"],
+  "keys/*/replicate": ["kms:ReplicateKey"],
+  "keys/*/replace": ["kms:PutKeyPolicy"],
+  "keys/*/delete": ["kms:ScheduleKeyDeletion"],
+  "secrets?create": ["secretsmanager:CreateSecret"],
+  "secrets/*": ["secretsmanager:DescribeSecret", "secretsmanager:GetSecretValue", "strongroom:ShareAccess"],
+  "secrets/*/edit": ["secretsmanager:PutSecretValue"],
+  "parameters?create": ["ssm:PutParameter"],
+  "parameters/*": ["ssm:DescribeParameters", "ssm:GetParameter", "strongroom:ShareAccess"],
+  "parameters/*/edit": ["ssm:PutParameter"],
+  "buckets/*": ["s3:GetBucketPolicy", "s3:GetEncryptionConfiguration"],
+  "authorities/*": ["acm-pca:DescribeCertificateAuthority"],
+  "users/*": ["iam:GetUser"],
+  "users/*/left-behind": ["cloudtrail:LookupEvents"],
+  "users/*/policy": ["iam:PutUserPolicy"],
+  "groups/*": ["iam:GetGroup"],
+  "groups/*/policy": ["iam:PutGroupPolicy"],
+  "roles?create": ["iam:CreateRole"],
+  "roles/*": ["iam:GetRole"],
+  "roles/*/policy": ["iam:PutRolePolicy"],
+  "roles/*/trust": ["iam:UpdateAssumeRolePolicy"],
+  "policies?create": ["iam:CreatePolicy"],
+  "policies/*": ["iam:GetPolicy"],
+  "policies/*/edit": ["iam:CreatePolicyVersion"],
+  "dashboards/*": ["cloudwatch:GetDashboard"],
+  "alarms?create": ["cloudwatch:PutMetricAlarm"],
+  "alarms/*/edit": ["cloudwatch:PutMetricAlarm"],
+};
+
+/**
+ * Returns the section, the view and the needed actions of an address. They are undefined if the address is unknown.
  * @param {{ path: string[], query: URLSearchParams }} route
  */
 export function resolve({ path, query }) {
@@ -160,5 +192,6 @@ export function resolve({ path, query }) {
   const section = NAVIGATION.flatMap(([, sections]) => sections).find((each) =>
     [each.name, ...(each.also ?? [])].includes(name),
   );
-  return { section, id, view: Object.hasOwn(VIEWS, pattern) ? () => VIEWS[pattern](id) : undefined };
+  if (!Object.hasOwn(VIEWS, pattern)) return { section, id };
+  return { section, id, view: () => VIEWS[pattern](id), needs: NEEDS[pattern] ?? section?.needs };
 }

@@ -10,7 +10,8 @@ import { skeleton } from "../ui/loading.js";
 import { problem } from "../ui/problem.js";
 import { accountMenu } from "./account-menu.js";
 import { goTo } from "./go-to.js";
-import { may, readOwnAccess } from "./own-access.js";
+import { readPageAccess } from "./offers.js";
+import { may } from "./own-access.js";
 import { regionMenu } from "./region-menu.js";
 import { href, reload, route } from "./router.js";
 import { NAVIGATION, resolve } from "./routes.js";
@@ -45,7 +46,7 @@ export function createShell(config) {
     const outlet = h("div", { "aria-busy": "true" }, h("div", { class: "page" }, card(skeleton())));
     fill(main, failureArea, flashArea, outlet);
     window.scrollTo(0, 0);
-    await readOwnAccess();
+    await readPageAccess();
     if (mine !== generation) return;
     fill(sidebar, navigation(target.section), h("p", { class: "version" }, `Version ${config.version}`));
     const content = await open(target);

@@ -1,5 +1,6 @@
 // Buttons, links and menus.
 
+import { opens, shownIf, whenAnswered } from "../app/offers.js";
 import { fill, h, uniqueId } from "./dom.js";
 import { icon } from "./icons.js";
 
@@ -54,20 +55,23 @@ export function submitButton(label, variant = "primary") {
 }
 
 /**
+ * A link, which becomes plain text if the person may not open its page.
  * @param {Child} label
  * @param {string} href
  */
 export function link(label, href) {
-  return h("a", { href }, label);
+  const element = h("a", { href }, label);
+  return whenAnswered(element, opens(href), (isOffered) => isOffered || element.removeAttribute("href"));
 }
 
 /**
+ * A button that opens a page. It is hidden if the person may not open that page.
  * @param {string} label
  * @param {string} href
  * @param {Variant} [variant]
  */
 export function linkButton(label, href, variant = "normal") {
-  return h("a", { href, class: `button ${variant}` }, label);
+  return shownIf(h("a", { href, class: `button ${variant}` }, label), opens(href));
 }
 
 /**

@@ -1,6 +1,7 @@
 // Forms that submit once, keep their input after an error, and show the error beside their buttons.
 
 import { ApiError, isOutcomeUnknown } from "../api/error.js";
+import { may } from "../app/own-access.js";
 import { href, reload } from "../app/router.js";
 import { button, ignoreDoubleClick } from "./buttons.js";
 import { fill, h } from "./dom.js";
@@ -80,7 +81,7 @@ export function parseJsonInput(subject, text) {
 function recoveryActions(error, unlock) {
   const audit = href(["audit"], { operation: error.details.operation?.split(":")[1] });
   return [
-    h("a", { class: "button", href: audit, target: "_blank" }, "Check event history"),
+    may("cloudtrail:LookupEvents") && h("a", { class: "button", href: audit, target: "_blank" }, "Check event history"),
     button("Reload page", reload),
     button("Allow another attempt", unlock),
   ];

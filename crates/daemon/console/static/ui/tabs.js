@@ -9,6 +9,7 @@ import { slot } from "./loading.js";
 /** @param {(Tab | false | undefined)[]} offered */
 export function tabs(...offered) {
   const list = offered.filter((tab) => Array.isArray(tab));
+  if (list.length === 0) return undefined;
   const { element: panel, show } = slot();
   Object.assign(panel, { id: uniqueId(), role: "tabpanel" });
   const buttons = list.map(([name, label], index) => {

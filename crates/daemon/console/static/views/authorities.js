@@ -3,6 +3,7 @@
 import { localArn } from "../api/arn.js";
 import { call } from "../api/client.js";
 import { pages } from "../api/pages.js";
+import { may } from "../app/own-access.js";
 import { href } from "../app/router.js";
 import { button, download, link } from "../ui/buttons.js";
 import {
@@ -102,14 +103,15 @@ export async function authorityPage(id) {
         ["Serial number", ca.Serial && mono(ca.Serial)],
       ),
     ),
-    issuedCertificates(ca, KeyObstacle),
+    may("strongroom:ListIssuedCertificates") && issuedCertificates(ca, KeyObstacle),
     panel({ title: "Subject" }, properties(...subject)),
-    panel(
-      { title: "CA certificate" },
-      ca.NotAfter
-        ? loaded(certificate)
-        : emptyState("No certificate", "The CA becomes active when you import its certificate."),
-    ),
+    may("acm-pca:GetCertificateAuthorityCertificate") &&
+      panel(
+        { title: "CA certificate" },
+        ca.NotAfter
+          ? loaded(certificate)
+          : emptyState("No certificate", "The CA becomes active when you import its certificate."),
+      ),
   );
 }
 

@@ -3,6 +3,7 @@
 import { call } from "../api/client.js";
 import { ApiError } from "../api/error.js";
 import { pages } from "../api/pages.js";
+import { may } from "../app/own-access.js";
 import { href } from "../app/router.js";
 import { link } from "../ui/buttons.js";
 import {
@@ -98,8 +99,8 @@ export async function clusterPage(id) {
     tabs(
       ["hsms", "HSMs", () => [hsmsPanel(cluster), usersPanel()]],
       ["keys", "Keys", () => hsmKeysPanel(id)],
-      ["backups", "Backups", () => backupsPanel(Filters)],
-      [
+      may("cloudhsm:DescribeBackups") && ["backups", "Backups", () => backupsPanel(Filters)],
+      may("cloudwatch:GetMetricData") && [
         "monitoring",
         "Monitoring",
         () => columns(Object.entries(CHARTS).map(([name, title]) => chartPanel(id, name, title))),

@@ -1,5 +1,4 @@
-// Finds the resources that have a name or ID, for Go to. It asks first where the person may look, so that a search
-// causes no denial unless it would otherwise find nothing.
+// Finds the resources that have a name or ID, for Go to. It looks first where the person may list or has a share.
 
 import { call } from "../api/client.js";
 import { hasCode, isDenied } from "../api/error.js";
@@ -86,7 +85,8 @@ function folders(folder) {
     .filter((held) => held.Name.replace(/^\//, "") === `${folder}*`)
     .map((held) => ({ kind: `${humanize(held.Type)}s in`, address: sharedHref(held) }));
   const distinct = [...new Map(shared.map((match) => [match.address, match])).values()];
-  return distinct.length > 0 ? distinct : [{ kind: "Folder", address: pathHref(`/${folder}`) }];
+  if (distinct.length > 0 || !may("secretsmanager:ListSecrets", "ssm:DescribeParameters")) return distinct;
+  return [{ kind: "Folder", address: pathHref(`/${folder}`) }];
 }
 
 /**

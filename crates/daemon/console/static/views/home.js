@@ -3,36 +3,29 @@
 // Each section makes a bounded number of calls, and is empty only after a complete search.
 
 import { call } from "../api/client.js";
-import { isNotFound } from "../api/error.js";
-import { mapPages, onePage, splitPages } from "../api/pages.js";
+import { collect, onePage } from "../api/pages.js";
 import { may } from "../app/own-access.js";
 import { href, reload } from "../app/router.js";
 import { link } from "../ui/buttons.js";
-import { card, emptyState, mono, note, notice, page, panel, stateBadge, status } from "../ui/content.js";
+import { card, emptyState, mono, notice, page, panel, stateBadge, status } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { refreshButton } from "../ui/filters.js";
 import { DAY_SECONDS, dateTime, nowSeconds, number, relativeTime } from "../ui/format.js";
-import { lazy, loaded, shared } from "../ui/loading.js";
+import { loaded, shared } from "../ui/loading.js";
 import { unknown } from "../ui/problem.js";
 import { pagedTable } from "../ui/table.js";
 import { sharedPanel } from "./access/shared.js";
-import { resourcesOf } from "./audit/events.js";
-import { eventPages } from "./audit/lookup.js";
 import { authorityHref, authorityName, authorityPages } from "./authorities.js";
-import { isPendingDeletion, listAliases, shortAlias } from "./keys/key.js";
+import { shortAlias } from "./keys/key.js";
+import { inventoryTable } from "./keys/search.js";
 import { alarmBadge, alarmPages, describeCondition } from "./monitoring/alarms.js";
 import { CONDITION_COLUMNS, omissionNotice, readHealth } from "./monitoring/health.js";
 
-/** @typedef {{ id: string, key?: Key, error?: unknown }} KeyRow */
 /** @typedef {{ ca: CertificateAuthority, found?: Responses["strongroom:ListIssuedCertificates"], error?: unknown }} AuthorityRow */
 
 const ROWS_PER_PAGE = 5;
 /** A section pauses after this many steps of its search, until the user continues it. */
 const STEPS_MAX = 4;
-/** KMS cannot list keys by state, so each key costs a call. */
-const KEYS_MAX = 100;
-const PENDING_WINDOW_DAYS_MAX = 30;
-const AUTHORITIES_PER_STEP = 10;
 const EXPIRY_DAYS = 30;
 
 export function homePage() {
@@ -48,8 +41,7 @@ export function homePage() {
         loaded(() => health().then(otherConditions)),
       ),
     may("cloudwatch:DescribeAlarms") && panel({ title: "Alarms", description: "In this Region." }, alarms()),
-    may("kms:ListKeys") &&
-      panel({ title: "Keys pending deletion", description: "In this Region." }, loaded(pendingKeys)),
+    may("kms:ListKeys") && panel({ title: "Keys pending deletion", description: "In this Region." }, pendingKeys()),
     seesHealth &&
       panel(
         { title: "Overdue rotations", description: "Of keys and secrets in all Regions." },
@@ -132,67 +124,28 @@ function alarms() {
   );
 }
 
-async function pendingKeys() {
-  const { Keys, Truncated } = await call("kms:ListKeys", { Limit: KEYS_MAX });
-  /** @type {(ids: () => AsyncGenerator<string[], string[]>, empty: Child) => Child} */
-  const list = (ids, empty) =>
-    shortList(
-      "Keys pending deletion",
-      [
+function pendingKeys() {
+  return inventoryTable(
+    {
+      label: "Keys pending deletion",
+      columns: [
         ["Key", keyCell],
-        ["Status", ({ key, error }) => (key ? stateBadge(key.KeyState) : unknown(error))],
-        ["Deletion date", ({ key }) => key?.DeletionDate && expiry(key.DeletionDate)],
+        ["Status", ({ Metadata: key }) => key && stateBadge(key.KeyState)],
+        ["Deletion date", ({ Metadata: key }) => key?.DeletionDate && expiry(key.DeletionDate)],
       ],
-      () => mapPages(ids(), describePending),
-      empty,
-    );
-  if (!Truncated) return list(() => onePage(Keys.map((key) => key.KeyId)), allClear("No keys pending deletion"));
-  const scope = `This Region has more than ${KEYS_MAX} keys, so only those with a ScheduleKeyDeletion event in the last ${PENDING_WINDOW_DAYS_MAX} days are checked. That misses the keys of deleted CAs, keys that are kept past their date, and primary keys that waited longer for their replicas.`;
+      empty: () => allClear("No keys pending deletion"),
+      pageSize: ROWS_PER_PAGE,
+    },
+    () => ({ filters: { state: "PendingDeletion,PendingReplicaDeletion" }, sort: "deletion" }),
+  ).element;
+}
+
+/** Without permission to list aliases, the key is shown by its ID. @param {InventoryKey} row */
+function keyCell({ KeyId, Aliases: [alias] = [], Metadata: key }) {
   return [
-    notice("info", "This list may be incomplete", scope),
-    list(scheduledKeys, note("None found in the event history.")),
+    link(alias ? shortAlias(alias) : mono(KeyId), href(["keys", KeyId])),
+    key?.Description && h("small", { class: "clamped", title: key.Description }, key.Description),
   ];
-}
-
-/** Yields the ID of each key whose deletion was recently scheduled, once. */
-function scheduledKeys() {
-  const start = Math.floor(nowSeconds()) - PENDING_WINDOW_DAYS_MAX * DAY_SECONDS;
-  const events = eventPages({ operations: ["ScheduleKeyDeletion"], outcome: "success", start });
-  const seen = new Set();
-  return mapPages(events, (found) =>
-    found
-      .flatMap(resourcesOf)
-      .flatMap((name) => /:key\/(.+)/.exec(name)?.[1] ?? [])
-      .filter((id) => !seen.has(id) && seen.add(id)),
-  );
-}
-
-/**
- * Returns the keys that are pending deletion, earliest first, and then those that cannot be described.
- * @param {string[]} ids
- */
-async function describePending(ids) {
-  /** @type {KeyRow[]} */
-  const rows = await Promise.all(
-    ids.map((id) =>
-      call("kms:DescribeKey", { KeyId: id }).then(
-        ({ KeyMetadata }) => ({ id, key: KeyMetadata }),
-        (error) => ({ id, error }),
-      ),
-    ),
-  );
-  /** @param {KeyRow} row */
-  const order = ({ key }) => key?.DeletionDate ?? Number.MAX_SAFE_INTEGER - (key ? 1 : 0);
-  return rows
-    .filter(({ key, error }) => (key ? isPendingDeletion(key) : !isNotFound(error)))
-    .sort((a, b) => order(a) - order(b));
-}
-
-/** Without permission to list aliases, the key is shown by its ID. @param {KeyRow} row */
-function keyCell({ id, key }) {
-  const aliases = key ? listAliases(id).catch(() => []) : Promise.resolve([]);
-  const name = aliases.then(([alias]) => link(alias ? shortAlias(alias.AliasName) : mono(id), href(["keys", id])));
-  return [lazy(name), key?.Description && h("small", { class: "clamped", title: key.Description }, key.Description)];
 }
 
 function expiringCertificates() {
@@ -213,16 +166,18 @@ function expiringCertificates() {
       ],
       ["Expiration date", ({ found }) => found?.Certificates.slice(0, 1).map((first) => expiry(first.NotAfter))],
     ],
-    () => mapPages(splitPages(authorityPages(), AUTHORITIES_PER_STEP), findExpiring),
+    findExpiring,
     allClear(`No certificate expires within ${EXPIRY_DAYS} days`),
   );
 }
 
 /**
- * Returns the CAs that have expiring certificates, or that cannot be searched.
- * @param {CertificateAuthority[]} authorities
+ * Returns the CAs whose certificates expire first, and then those that cannot be searched. A quota keeps them few.
+ * @returns {AsyncGenerator<AuthorityRow[], AuthorityRow[]>}
  */
-async function findExpiring(authorities) {
+// eslint-disable-next-line require-yield -- The last page is the return value.
+async function* findExpiring() {
+  const authorities = await collect(authorityPages());
   const now = Math.floor(nowSeconds());
   const filter = { State: "ISSUED", ExpiresAfter: now, ExpiresBefore: now + EXPIRY_DAYS * DAY_SECONDS + 1 };
   /** @type {AuthorityRow[]} */
@@ -237,7 +192,11 @@ async function findExpiring(authorities) {
         ),
       ),
   );
-  return rows.filter(({ found }) => !found || found.Certificates.length > 0 || found.NextMarker);
+  /** @param {AuthorityRow} row */
+  const order = ({ found }) => found?.Certificates[0]?.NotAfter ?? Number.MAX_SAFE_INTEGER;
+  return rows
+    .filter(({ found }) => !found || found.Certificates.length > 0 || found.NextMarker)
+    .sort((a, b) => order(a) - order(b));
 }
 
 /** @param {number} time */

@@ -1,8 +1,7 @@
 // The token keys of an HSM cluster, and the periods in which their uses are recorded.
 
-import { localArn } from "../api/arn.js";
 import { pages } from "../api/pages.js";
-import { may, mayOn, readAccessTo } from "../app/own-access.js";
+import { may } from "../app/own-access.js";
 import { href } from "../app/router.js";
 import { link } from "../ui/buttons.js";
 import { emptyState, lines, mono, muted, note, notice, panel } from "../ui/content.js";
@@ -14,10 +13,8 @@ const LIST = "strongroom:ListHsmKeys";
 const GAPS_SHOWN = 10;
 
 /** @param {string} ClusterId */
-export async function hsmKeysPanel(ClusterId) {
-  const arn = localArn("cloudhsm", `cluster/${ClusterId}`);
-  await readAccessTo(arn, [LIST]);
-  if (!mayOn(arn, LIST)) {
+export function hsmKeysPanel(ClusterId) {
+  if (!may(LIST)) {
     return panel({ title: "Keys" }, note("To see the keys of this cluster, you need ", mono(LIST), " on it."));
   }
   const coverage = h("div", { class: "stack" });
@@ -48,8 +45,7 @@ export async function hsmKeysPanel(ClusterId) {
  * @param {HsmKey} key
  */
 function labelOf(cluster, { Label, Reference }) {
-  const text = Label || "No label";
-  return may("cloudtrail:LookupEvents") ? link(text, href(["audit"], { resource: `${cluster}/${Reference}` })) : text;
+  return link(Label || "No label", href(["audit"], { resource: `${cluster}/${Reference}` }));
 }
 
 /** @param {HsmKey} key */

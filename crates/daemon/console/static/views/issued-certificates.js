@@ -1,6 +1,7 @@
 // The certificates that a CA has issued. The server searches them, and orders them by expiry.
 
 import { pages } from "../api/pages.js";
+import { may } from "../app/own-access.js";
 import { parameter } from "../app/router.js";
 import { rowButton } from "../ui/buttons.js";
 import { emptyState, lines, mono, note, notice, panel, properties, status, withCode } from "../ui/content.js";
@@ -116,7 +117,7 @@ function stateOf({ State, RevocationReason }) {
  * @param {IssuedCertificate} certificate
  */
 function isRevocable(ca, { State, IsSelfSigned }) {
-  return State === "ISSUED" && !IsSelfSigned && ca.Status !== "DELETED";
+  return State === "ISSUED" && !IsSelfSigned && ca.Status !== "DELETED" && may("acm-pca:RevokeCertificate");
 }
 
 /**

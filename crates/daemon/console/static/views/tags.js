@@ -1,5 +1,6 @@
 // The table of a resource's tags, and their editor.
 
+import { may } from "../app/own-access.js";
 import { button } from "../ui/buttons.js";
 import { emptyState, note, panel } from "../ui/content.js";
 import { confirmChange } from "../ui/dialog.js";
@@ -40,11 +41,13 @@ export function tagFields(initial) {
 }
 
 /**
+ * Returns false unless the person may both add and remove tags.
  * @param {string} noun The type of the resource.
  * @param {Tag[]} tags
  * @param {{ add: (tags: Tag[]) => Change, remove: (keys: string[]) => Change }} operations
  */
 export function editTagsButton(noun, tags, { add, remove }) {
+  if (!may(add([]).operation) || !may(remove([]).operation)) return false;
   const before = new Map(tags.map(({ Key, Value = "" }) => [Key, Value]));
   return button("Edit tags", () => {
     const editor = tagFields([...before]);

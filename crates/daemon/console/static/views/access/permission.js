@@ -1,6 +1,5 @@
 // Presents the permissions that `strongroom allow` gives, and their resources and holders.
 
-import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
 import { dateTime } from "../../ui/format.js";
@@ -25,8 +24,6 @@ export const LEVELS = {
   },
   parameter: { read: "Read", write: "Read and write", list: "Read, and list all names", share: "Share" },
 };
-/** @type {Record<string, string>} */
-const LIST_ACTIONS = { user: "iam:ListUsers", group: "iam:ListGroups", role: "iam:ListRoles" };
 
 /** @param {{ Type: AssetType, Level: string }} permission */
 export const levelLabel = ({ Type, Level }) => LEVELS[Type][Level] ?? Level;
@@ -58,9 +55,6 @@ export function givenText(permission) {
   return `, given to ${permission.Holder}${giver ? ` by ${giver}` : ""}`;
 }
 
-/** An owner learns the names of principals, but cannot open their pages. @param {string} type Such as `user`. */
-export const mayBrowse = (type) => may(LIST_ACTIONS[type]);
-
 /**
  * Links to a key, secret, parameter or folder.
  * @param {{ Type: AssetType, Name: string }} resource
@@ -74,7 +68,5 @@ export function assetLink({ Type, Name }, region) {
 /** @param {string} label Such as `user/dave`, or `root`. */
 export function holderLink(label) {
   const [, type, name] = /^(user|group|role)\/([^/]+)$/.exec(label) ?? [];
-  return type && mayBrowse(type)
-    ? link(label, href([`${type}s`, name], { tab: type === "group" ? undefined : "access" }))
-    : label;
+  return type ? link(label, href([`${type}s`, name], { tab: type === "group" ? undefined : "access" })) : label;
 }

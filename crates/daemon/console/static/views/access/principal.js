@@ -35,7 +35,7 @@ export function principalAccessTab(Principal) {
       { title: "Permissions", description, actions: giveButton(Principal) },
       loaded(() => permissionTable(Principal)),
     ),
-    may("strongroom:ListEffectiveAccess") && effectivePanel(Principal),
+    may("strongroom:ListEffectiveAccess") && may("iam:SimulatePrincipalPolicy") && effectivePanel(Principal),
   ];
   return may("strongroom:ListPrincipals") && ["access", "Access", content];
 }

@@ -1,6 +1,6 @@
 // The Access tab of a key, secret, parameter or folder: who can use it and why, and who did.
 
-import { localArn, parseArn } from "../../api/arn.js";
+import { localArn } from "../../api/arn.js";
 import { onePage } from "../../api/pages.js";
 import { resourceLink } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
@@ -15,7 +15,7 @@ import { replicaNotice } from "../audit/coverage.js";
 import { shareButton } from "./change.js";
 import { effectiveTable } from "./effective.js";
 import { isOwner } from "./owner.js";
-import { isPrefix, mayBrowse } from "./permission.js";
+import { isPrefix } from "./permission.js";
 import { HISTORY_DAYS, readUses } from "./uses.js";
 
 /** @typedef {import("./change.js").Asset} Asset */
@@ -110,7 +110,7 @@ async function useTable(asset, arn) {
   const rows = [...Map.groupBy(wanted, ({ Principal, Person = "" }) => `${Principal} ${Person}`).values()];
   /** @type {import("../../ui/table.js").Column<ResourceUse[]>[]} */
   const columns = [
-    ["Who", ([{ Principal, Person }]) => [Person && [callerLink(Person), " as "], callerLink(Principal)]],
+    ["Who", ([{ Principal, Person }]) => [Person && [resourceLink(Person), " as "], resourceLink(Principal)]],
     ["Operations", (own) => chips([...new Set(own.map(({ Action }) => Action.replace(/.*:/, "")))].sort())],
     ["Last use", ([latest]) => dateTime(latest.Time)],
   ];
@@ -131,14 +131,6 @@ async function useTable(asset, arn) {
     replicaNotice(replicas),
     list.element,
   ];
-}
-
-/** @param {string} caller An ARN, or the name of a service. */
-function callerLink(caller) {
-  const name = parseArn(caller)?.resource ?? "";
-  const [, type] = /^(?:assumed-)?(user|role)\//.exec(name) ?? [];
-  const link = resourceLink(caller);
-  return type && !mayBrowse(type) ? h("span", { title: caller }, link.textContent) : link;
 }
 
 /**

@@ -3,7 +3,7 @@
 import { onePage, pages } from "../../api/pages.js";
 import { ownAccess } from "../../app/own-access.js";
 import { href, parameter } from "../../app/router.js";
-import { link } from "../../ui/buttons.js";
+import { link, linkButton } from "../../ui/buttons.js";
 import { card, chips, emptyState, note, page, panel } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
@@ -55,9 +55,11 @@ export function sharedFolderPage(Prefix) {
   const description = `The ${Type}s in this folder that you may use.`;
   const heading = { title: Prefix, parents: homeCrumbs(), description };
   const [asset, arn] = folderAsset(Type, Prefix);
-  if (!isOwner(asset)) return page(heading, names(Type, Prefix));
+  const folder = Prefix.replace(Type === "parameter" ? /^\/|\*$/g : /\*$/, "");
+  const create = linkButton(`Create ${Type}`, href([`${Type}s`], { create: "1", folder }));
+  if (!isOwner(asset)) return page({ ...heading, actions: create }, names(Type, Prefix));
   return page(
-    { ...heading, actions: shareButton(asset) },
+    { ...heading, actions: [create, shareButton(asset)] },
     tabs(["contents", "Contents", () => names(Type, Prefix)], accessTab(asset, arn)),
   );
 }

@@ -2,6 +2,7 @@
 
 import { parseArn } from "../../api/arn.js";
 import { resourceLink } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
 import { lines, status } from "../../ui/content.js";
@@ -96,7 +97,7 @@ function hsmKeyOf(record) {
  * @param {ParsedEvent} event
  */
 export function eventExplanationHref(event) {
-  return isDeniedEvent(event) && !hsmDetailsOf(event.record)
+  return isDeniedEvent(event) && !hsmDetailsOf(event.record) && may("strongroom:ExplainAccess")
     ? href(["explain", event.EventId], { time: String(event.EventTime) })
     : undefined;
 }

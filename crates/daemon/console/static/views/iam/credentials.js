@@ -5,6 +5,8 @@ import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
 import { awaitsUpgrade } from "../../api/sessions.js";
 import { session } from "../../api/worker.js";
+import { arnOf, ifAllowed } from "../../app/offers.js";
+import { may } from "../../app/own-access.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { copyable, emptyState, mono, muted, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
@@ -47,15 +49,24 @@ export function credentialsTab(user) {
       [
         ["Identifier", (device) => mono(device.SerialNumber)],
         ["Enabled", (device) => dateTime(device.EnableDate)],
-        ["Actions", ({ SerialNumber: id }) => rowButton("Deactivate", id, () => deactivateDevice(user, id)), "shrink"],
+        [
+          "Actions",
+          ({ SerialNumber: id }) =>
+            may("iam:DeactivateMFADevice") && rowButton("Deactivate", id, () => deactivateDevice(user, id)),
+          "shrink",
+        ],
       ],
       await mfaDevices(UserName),
       emptyState("No MFA devices"),
     );
+  const create = may("iam:CreateAccessKey") && button("Create access key", () => createKey(user));
+  const register = button("Register MFA device", () => createDevice(user));
+  const actions =
+    may("iam:EnableMFADevice") && ifAllowed(register, "iam:CreateVirtualMFADevice", arnOf("devices", UserName));
   return [
-    panel({ title: "Access keys", actions: button("Create access key", () => createKey(user)) }, loaded(keys)),
-    panel({ title: "MFA devices", actions: button("Register MFA device", () => createDevice(user)) }, loaded(devices)),
-    certificatesPanel(user),
+    may("iam:ListAccessKeys") && panel({ title: "Access keys", actions: create }, loaded(keys)),
+    may("iam:ListMFADevices") && panel({ title: "MFA devices", actions }, loaded(devices)),
+    may("iam:ListSigningCertificates") && certificatesPanel(user),
   ];
 }
 
@@ -72,6 +83,7 @@ async function lastUsed(AccessKeyId) {
 function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
   /** @type {(verb: string, consequence: string, operation: Operation, more?: object) => Child} */
   const action = (verb, consequence, operation, more) =>
+    may(operation) &&
     rowButton(verb, AccessKeyId, () => {
       const end = verb === "Activate" ? undefined : checkbox("End the sessions that it started", { checked: true });
       const [request, success] = [{ UserName, AccessKeyId, ...more }, `${verb}d access key ${AccessKeyId}.`];

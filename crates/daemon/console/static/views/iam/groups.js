@@ -2,6 +2,8 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
+import { arnOf, ifAllowed } from "../../app/offers.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link, rowButton } from "../../ui/buttons.js";
 import { card, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
@@ -33,7 +35,7 @@ export function groupList() {
     {
       title: "Groups",
       description: "The policies of a group apply to its users.",
-      actions: button("Create group", createGroup, "primary"),
+      actions: may("iam:CreateGroup") && button("Create group", createGroup, "primary"),
     },
     card(list.element),
   );
@@ -48,7 +50,7 @@ export async function groupPage(GroupName) {
     {
       title: group.GroupName,
       parents: [["Groups", href(["groups"])]],
-      actions: button("Delete group", () => deleteGroup(group)),
+      actions: may("iam:DeleteGroup") && button("Delete group", () => deleteGroup(group)),
     },
     panel(
       { title: "Summary" },
@@ -93,14 +95,28 @@ export function membershipPanel(kind, names, owner) {
       { operation: "iam:RemoveUserFromGroup", input: membership(name) },
       "Removed the user from the group.",
     );
+  // Both changes need a permission on the group.
+  const groupArn = (name = "*") => arnOf("groups", "GroupName" in owner ? owner.GroupName : name);
   const list = table(
     `${kind}s`,
     [
       [`${kind} name`, (name) => link(name, href([SECTIONS[kind], name]))],
-      ["Actions", (name) => rowButton("Remove", name, () => remove(name)), "shrink"],
+      [
+        "Actions",
+        (name) =>
+          ifAllowed(
+            rowButton("Remove", name, () => remove(name)),
+            "iam:RemoveUserFromGroup",
+            groupArn(name),
+          ),
+        "shrink",
+      ],
     ],
     names.toSorted(),
     emptyState(`No ${SECTIONS[kind]}`),
   );
-  return panel({ title: `${kind}s`, actions: button(addition, add) }, list);
+  return panel(
+    { title: `${kind}s`, actions: ifAllowed(button(addition, add), "iam:AddUserToGroup", groupArn()) },
+    list,
+  );
 }

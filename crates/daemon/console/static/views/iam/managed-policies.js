@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
 import { card, codeBlock, copyable, emptyState, note, page, panel, properties } from "../../ui/content.js";
@@ -55,7 +56,7 @@ export async function policyPage(PolicyArn) {
   const { Policy: policy } = await call("iam:GetPolicy", { PolicyArn });
   const actions = !isAwsManaged(PolicyArn) && [
     linkButton("Edit policy", href(["policies", PolicyArn, "edit"])),
-    button("Delete policy", () => deletePolicy(policy)),
+    may("iam:DeletePolicy") && button("Delete policy", () => deletePolicy(policy)),
   ];
   const permissions = async () =>
     panel({ title: "Policy document" }, codeBlock("policy document", indentJson(await readManaged(PolicyArn))));
@@ -67,8 +68,8 @@ export async function policyPage(PolicyArn) {
     ),
     tabs(
       ["permissions", "Permissions", permissions],
-      ["entities", "Used by", () => entitiesPanel(PolicyArn)],
-      ["versions", "Versions", () => versionsPanel(PolicyArn)],
+      may("iam:ListEntitiesForPolicy") && ["entities", "Used by", () => entitiesPanel(PolicyArn)],
+      may("iam:ListPolicyVersions") && ["versions", "Versions", () => versionsPanel(PolicyArn)],
     ),
   );
 }

@@ -4,6 +4,7 @@ import { quote } from "../../api/cli.js";
 import { call } from "../../api/client.js";
 import { readConfig, readSettingsTemplate } from "../../api/configuration.js";
 import { isOutcomeUnknown } from "../../api/error.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate, reload, route } from "../../app/router.js";
 import { button, download, submitButton } from "../../ui/buttons.js";
 import { copyable, note, notice, properties } from "../../ui/content.js";
@@ -17,7 +18,9 @@ import { nameField } from "./entity.js";
 
 export function addUser() {
   const name = nameField("User name", 64);
-  const withKey = checkbox("Create an access key, and a settings file for the person", { checked: true });
+  const withKey = checkbox("Create an access key, and a settings file for the person", {
+    checked: may("iam:CreateAccessKey"),
+  });
   /** @type {NewKey | undefined} */
   let key;
   function changes() {
@@ -42,7 +45,11 @@ export function addUser() {
   }
   confirmChange({
     title: "Create user",
-    content: [name.element, withKey.element, note("A new user has no permissions. You give them on its page.")],
+    content: [
+      name.element,
+      may("iam:CreateAccessKey") && withKey.element,
+      note("A new user has no permissions. You give them on its page."),
+    ],
     confirm: "Create user",
     changes,
     send,

@@ -2,13 +2,15 @@
 
 import { call } from "../../api/client.js";
 import { collect, concatPages, pages } from "../../api/pages.js";
+import { allows, arnOf } from "../../app/offers.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton, rowButton } from "../../ui/buttons.js";
 import { codeBlock, emptyState, panel } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { indentJson } from "../../ui/format.js";
-import { loaded } from "../../ui/loading.js";
+import { lazy, loaded } from "../../ui/loading.js";
 import { picker } from "../../ui/picker.js";
 import { rowActions, table } from "../../ui/table.js";
 import { policyPages, suggestions } from "./directory.js";
@@ -83,7 +85,7 @@ export function policiesPanel(kind, name, list, boundary) {
     table(
       "Permissions policies",
       [
-        ["Policy name", (policy) => rowButton(policy.name, "policy", () => showPolicy(policy))],
+        ["Policy name", (policy) => lazy(nameCell(policy))],
         ["Type", ({ arn }) => (arn ? link(managedType(arn), href(["policies", arn])) : "Inline")],
         ["Attached", attachment],
         ["Actions", (policy) => policy.owner?.kind === kind && policyActions(kind, name, policy), "shrink"],
@@ -94,9 +96,18 @@ export function policiesPanel(kind, name, list, boundary) {
   );
   const actions = [
     linkButton("Create inline policy", href([SECTIONS[kind], name, "policy"])),
-    button("Attach policy", () => attach(kind, name)),
+    may(`iam:Attach${kind}Policy`) && button("Attach policy", () => attach(kind, name)),
   ];
   return panel({ title: "Permissions policies", actions }, content);
+}
+
+/** The name opens the document, if the person may read it. @param {Policy} policy */
+async function nameCell(policy) {
+  const { name, arn = "", owner } = policy;
+  const isReadable = await (arn || !owner
+    ? allows("iam:GetPolicyVersion", arn)
+    : allows(`iam:Get${owner.kind}Policy`, arnOf(SECTIONS[owner.kind], owner.name)));
+  return isReadable ? rowButton(name, "policy", () => showPolicy(policy)) : name;
 }
 
 /** @param {Pick<Policy, "name" | "read">} policy */
@@ -120,13 +131,16 @@ function managed(arn) {
 function policyActions(kind, owner, { name, arn }) {
   const input = { [`${kind}Name`]: owner };
   if (arn) {
-    return rowButton("Detach", name, () =>
-      confirmRemoval(
-        "Detach policy",
-        `${name} is detached. ${REMOVAL} ${owner}.`,
-        { operation: `iam:Detach${kind}Policy`, input: { ...input, PolicyArn: arn } },
-        `Detached ${name}.`,
-      ),
+    return (
+      may(`iam:Detach${kind}Policy`) &&
+      rowButton("Detach", name, () =>
+        confirmRemoval(
+          "Detach policy",
+          `${name} is detached. ${REMOVAL} ${owner}.`,
+          { operation: `iam:Detach${kind}Policy`, input: { ...input, PolicyArn: arn } },
+          `Detached ${name}.`,
+        ),
+      )
     );
   }
   const remove = () =>
@@ -137,7 +151,10 @@ function policyActions(kind, owner, { name, arn }) {
       `Deleted ${name}.`,
     );
   const address = href([SECTIONS[kind], owner, "policy"], { name });
-  return rowActions(h("a", { href: address, "aria-label": `Edit ${name}` }, "Edit"), rowButton("Delete", name, remove));
+  return rowActions(
+    may(`iam:Put${kind}Policy`) && h("a", { href: address, "aria-label": `Edit ${name}` }, "Edit"),
+    may(`iam:Delete${kind}Policy`) && rowButton("Delete", name, remove),
+  );
 }
 
 /**

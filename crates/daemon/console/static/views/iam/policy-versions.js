@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { rowButton } from "../../ui/buttons.js";
 import { panel, status } from "../../ui/content.js";
 import { dateTime } from "../../ui/format.js";
@@ -51,8 +52,12 @@ function versionTable(PolicyArn, versions, onDelete) {
         onDelete,
       );
     return rowActions(
-      rowButton("View", VersionId, () => showPolicy({ name: `Version ${VersionId}`, read })),
-      IsDefaultVersion !== "true" && !isAwsManaged(PolicyArn) && rowButton("Delete", VersionId, remove),
+      may("iam:GetPolicyVersion") &&
+        rowButton("View", VersionId, () => showPolicy({ name: `Version ${VersionId}`, read })),
+      IsDefaultVersion !== "true" &&
+        !isAwsManaged(PolicyArn) &&
+        may("iam:DeletePolicyVersion") &&
+        rowButton("Delete", VersionId, remove),
     );
   }
   return table(

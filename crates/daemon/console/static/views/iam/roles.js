@@ -3,6 +3,7 @@
 import { call } from "../../api/client.js";
 import { switchRole } from "../../app/account-menu.js";
 import { resourceLink } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
 import { card, chips, codeBlock, copyable, emptyState, page, panel, properties } from "../../ui/content.js";
@@ -47,9 +48,9 @@ export async function rolePage(RoleName) {
   const { Role: role } = await call("iam:GetRole", { RoleName });
   const actions = [
     linkButton("Explain access", href(["explain"], { principal: role.Arn })),
-    button("Switch to this role", () => switchRole(role.Arn)),
-    button("Revoke sessions", () => revokeSessions(role)),
-    button("Delete role", () => deleteRole(role)),
+    may("sts:AssumeRole") && button("Switch to this role", () => switchRole(role.Arn)),
+    may("iam:PutRolePolicy") && button("Revoke sessions", () => revokeSessions(role)),
+    may("iam:DeleteRole") && button("Delete role", () => deleteRole(role)),
   ];
   return page(
     { title: role.RoleName, parents: [["Roles", href(["roles"])]], description: role.Description, actions },

@@ -40,7 +40,7 @@ export function userList() {
   });
   const actions = [
     may("cloudtrail:LookupEvents") && button("Review a removed user", reviewRemovedUser),
-    button("Create user", addUser, "primary"),
+    may("iam:CreateUser") && button("Create user", addUser, "primary"),
   ];
   return page({ title: "Users", description: "IAM users of this account.", actions }, card(list.element));
 }
@@ -60,7 +60,7 @@ export async function userPage(UserName) {
   const actions = [
     linkButton("View events", href(["audit"], { principal: user.UserName })),
     linkButton("Explain access", href(["explain"], { principal: user.Arn })),
-    button("Delete user", () => deleteUser(user)),
+    may("iam:DeleteUser") && button("Delete user", () => deleteUser(user)),
   ];
   return page(
     { title: user.UserName, parents: [["Users", href(["users"])]], actions },
@@ -75,8 +75,16 @@ export async function userPage(UserName) {
     ),
     tabs(
       ["permissions", "Permissions", () => policiesPanel("User", UserName, policies, user.PermissionsBoundary)],
-      ["groups", "Groups", async () => membershipPanel("Group", await groups(), { UserName })],
-      ["credentials", "Security credentials", () => credentialsTab(user)],
+      may("iam:ListGroupsForUser") && [
+        "groups",
+        "Groups",
+        async () => membershipPanel("Group", await groups(), { UserName }),
+      ],
+      may("iam:ListAccessKeys", "iam:ListMFADevices", "iam:ListSigningCertificates") && [
+        "credentials",
+        "Security credentials",
+        () => credentialsTab(user),
+      ],
       principalAccessTab(`user/${user.UserName}`),
       ["tags", "Tags", () => tagsPanel(user.Tags)],
     ),

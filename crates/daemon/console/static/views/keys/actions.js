@@ -1,7 +1,7 @@
 // Changes to a key's state and description.
 
 import { call } from "../../api/client.js";
-import { mayOn } from "../../app/own-access.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { button, link, linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { note, properties } from "../../ui/content.js";
@@ -17,20 +17,22 @@ import { isPendingDeletion, isPrimary } from "./key.js";
 export function keyActions(named) {
   const { key } = named;
   /** @param {string} operation */
-  const can = (operation) => mayOn(key.Arn, `kms:${operation}`);
+  const can = (operation) => may(`kms:${operation}`);
   if (isPendingDeletion(key)) {
     return can("CancelKeyDeletion") && button("Cancel key deletion", () => cancelDeletion(named), "primary");
   }
   return [
     key.KeyState === "Disabled" && can("EnableKey") && button("Enable", () => enable(named), "primary"),
     key.KeyState === "PendingImport" &&
-      can("ImportKeyMaterial") &&
       linkButton("Import key material", href(["keys", key.KeyId, "import"]), "primary"),
     menu(
       "Key actions",
       can("UpdateKeyDescription") && menuItem("Edit description", () => editDescription(key)),
-      isPrimary(key) && can("ReplicateKey") && link("Replicate key", href(["keys", key.KeyId, "replicate"])),
-      can("PutKeyPolicy") && link("Replace key", href(["keys", key.KeyId, "replace"])),
+      isPrimary(key) &&
+        can("ReplicateKey") &&
+        can("CreateKey") &&
+        link("Replicate key", href(["keys", key.KeyId, "replicate"])),
+      can("PutKeyPolicy") && can("CreateKey") && link("Replace key", href(["keys", key.KeyId, "replace"])),
       key.KeyState === "Enabled" && can("DisableKey") && menuItem("Disable", () => disable(named)),
       can("ScheduleKeyDeletion") && link("Schedule key deletion", href(["keys", key.KeyId, "delete"])),
     ),

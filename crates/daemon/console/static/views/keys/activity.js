@@ -1,5 +1,6 @@
 // The calls made with a key, as a chart and as events.
 
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { linkButton } from "../../ui/buttons.js";
 import { chart } from "../../ui/chart.js";
@@ -14,10 +15,20 @@ import { cryptographicOperations, isAsymmetric } from "./key.js";
 
 /** @param {Key} key */
 export function activityTab(key) {
+  return [may("cloudwatch:GetMetricData") && callsPanel(key), may("cloudtrail:LookupEvents") && eventsPanel(key)];
+}
+
+/** @param {Key} key */
+function callsPanel(key) {
   const calls = slot();
   const draw = () => calls.show(async () => callsChart(await keyCalls(key, range.value()), range.value()));
   const range = rangeFilter(draw);
   draw();
+  return panel({ title: "Successful cryptographic operations", actions: range.element }, calls.element);
+}
+
+/** @param {Key} key */
+function eventsPanel(key) {
   const replicas = h("div", { class: "table-notes" });
   const events = eventTable({
     columns: EVENT_COLUMNS.filter(([header]) => header !== "Resource"),
@@ -30,10 +41,7 @@ export function activityTab(key) {
     pageSize: 10,
   });
   const history = linkButton("View in event history", href(["audit"], { resource: key.Arn }));
-  return [
-    panel({ title: "Successful cryptographic operations", actions: range.element }, calls.element),
-    panel({ title: "Recent events", actions: history }, replicas, events.element),
-  ];
+  return panel({ title: "Recent events", actions: history }, replicas, events.element);
 }
 
 /**

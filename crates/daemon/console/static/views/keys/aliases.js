@@ -1,5 +1,6 @@
 // The aliases of a key.
 
+import { arnOf, ifAllowed } from "../../app/offers.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { copyable, emptyState, note, panel } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
@@ -38,14 +39,26 @@ export async function aliasesTab(key) {
       "Actions",
       (alias) =>
         rowActions(
-          rowButton("Move", alias.AliasName, () => moveAlias(key, alias)),
-          rowButton("Delete", alias.AliasName, () => deleteAlias(key, alias)),
+          ifAllowed(
+            rowButton("Move", alias.AliasName, () => moveAlias(key, alias)),
+            "kms:UpdateAlias",
+            key.Arn,
+            alias.AliasArn,
+          ),
+          ifAllowed(
+            rowButton("Delete", alias.AliasName, () => deleteAlias(key, alias)),
+            "kms:DeleteAlias",
+            key.Arn,
+            alias.AliasArn,
+          ),
         ),
       "shrink",
     ]);
   }
+  const create = button("Create alias", () => createAlias(key));
+  const actions = isEditable(key) && ifAllowed(create, "kms:CreateAlias", key.Arn, arnOf("keys", "alias/*"));
   return panel(
-    { title: "Aliases", actions: isEditable(key) && button("Create alias", () => createAlias(key)) },
+    { title: "Aliases", actions },
     table(
       "Aliases",
       columns,

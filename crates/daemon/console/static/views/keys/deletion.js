@@ -1,6 +1,7 @@
 // Schedules a key's deletion, after showing what depends on it.
 
 import { call } from "../../api/client.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { button, linkButton, submitButton } from "../../ui/buttons.js";
 import { chips, notice, page, panel, properties } from "../../ui/content.js";
@@ -50,6 +51,7 @@ function deletionForm(named) {
   const aliases = listAliases(key.Arn).then((all) => chips(all.map((alias) => shortAlias(alias.AliasName))) || "None");
   const alternative =
     key.KeyState === "Enabled" &&
+    may("kms:DisableKey") &&
     notice(
       "info",
       "Not sure? Disable the key first",

@@ -4,7 +4,8 @@ import { parseArn } from "../../api/arn.js";
 import { isDenied } from "../../api/error.js";
 import { session } from "../../api/worker.js";
 import { KEY_ID, resourceHref } from "../../app/links.js";
-import { isOnlyShared, may, mayOn, permissionsOn, readAccessTo } from "../../app/own-access.js";
+import { arnOf } from "../../app/offers.js";
+import { isOnlyShared, may, permissionsOn } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
 import { chips, copyable, lines, mono, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
@@ -35,33 +36,16 @@ const USAGE_LEVELS = {
   ENCAPSULATE_DECAPSULATE: ["encrypt-only", "decrypt-only"],
 };
 
-/** The actions of the buttons in the header, and of the tabs and their buttons. */
-const OFFERED_ACTIONS = [
-  "CancelKeyDeletion",
-  "CreateGrant",
-  "DisableKey",
-  "EnableKey",
-  "Encrypt",
-  "GetKeyPolicy",
-  "ImportKeyMaterial",
-  "PutKeyPolicy",
-  "ReplicateKey",
-  "RevokeGrant",
-  "ScheduleKeyDeletion",
-  "Sign",
-  "UpdateKeyDescription",
-].map((name) => `kms:${name}`);
-
 /** @param {string} reference A key ID, ARN or alias. */
 export async function keyPage(reference) {
   try {
     const named = await loadKey(reference);
     const shared = permissionsOn("key", named.key.Arn);
     const isUser = isOnlyShared("key", named.key.Arn) && shared.every(({ Level }) => Level !== "administer");
-    await readAccessTo(named.key.Arn, OFFERED_ACTIONS);
     return isUser ? sharedKeyPage(named.key, shared[0].Name) : describedKeyPage(named);
   } catch (error) {
-    const owned = permissionsOn("key", reference).find(({ Level }) => Level === "share");
+    const name = KEY_ID.test(reference) ? arnOf("keys", reference) : reference;
+    const owned = permissionsOn("key", name).find(({ Level }) => Level === "share");
     if (isDenied(error) && owned) return ownedKeyPage(owned);
     if (!isDenied(error) || !KEY_ID.test(reference)) throw error;
     return undescribedKeyPage(reference, error);
@@ -84,8 +68,7 @@ function describedKeyPage(named) {
   const isOwn = parseArn(key.Arn)?.account === session().account;
   const asset = assetOf(key, name);
   const reference = name === key.KeyId ? name : `alias/${name}`;
-  const explain = () =>
-    may("strongroom:ExplainAccess") && linkButton("Explain a call", href(["explain"], { resource: key.Arn }));
+  const explain = () => linkButton("Explain a call", href(["explain"], { resource: key.Arn }));
   return page(
     {
       title: name,
@@ -98,14 +81,18 @@ function describedKeyPage(named) {
     (key.KeyState === "Disabled" || key.KeyState.endsWith("Deletion")) && dependentsPanel(key),
     generalConfiguration(key, lazy(lastUsed(key.Arn))),
     tabs(
-      ["policy", "Key policy", () => policyTab(key.Arn, key)],
+      may("kms:GetKeyPolicy") && ["policy", "Key policy", () => policyTab(key.Arn, key)],
       isOwn && accessTab(asset, key.Arn, explain),
-      ["grants", "Grants", () => grantsTab(key.Arn, key)],
-      ["activity", "Activity", () => activityTab(key)],
-      ["rotation", "Key material and rotations", () => rotationTab(key)],
-      isAsymmetric(key) && ["public-key", "Public key", () => publicKeyTab(key)],
-      ["aliases", "Aliases", () => aliasesTab(key)],
-      !isManaged && ["tags", "Tags", () => tagsTab(key.Arn, key)],
+      may("kms:ListGrants") && ["grants", "Grants", () => grantsTab(key.Arn, key)],
+      may("cloudwatch:GetMetricData", "cloudtrail:LookupEvents") && ["activity", "Activity", () => activityTab(key)],
+      may("kms:GetKeyRotationStatus", "kms:ListKeyRotations") && [
+        "rotation",
+        "Key material and rotations",
+        () => rotationTab(key),
+      ],
+      isAsymmetric(key) && may("kms:GetPublicKey") && ["public-key", "Public key", () => publicKeyTab(key)],
+      may("kms:ListAliases") && ["aliases", "Aliases", () => aliasesTab(key)],
+      !isManaged && may("kms:ListResourceTags") && ["tags", "Tags", () => tagsTab(key.Arn, key)],
       !isManaged && ["use", "How to use", () => useTab(key, isOwn ? reference : key.Arn)],
     ),
   );
@@ -131,8 +118,8 @@ function sharedKeyPage(key, reference) {
     tabs(
       ["use", "How to use", () => useTab(key, reference)],
       accessTab(asset, key.Arn),
-      isAsymmetric(key) && ["public-key", "Public key", () => publicKeyTab(key)],
-      mayOn(key.Arn, "kms:GetKeyPolicy") && ["policy", "Key policy", () => policyTab(key.Arn, key)],
+      isAsymmetric(key) && may("kms:GetPublicKey") && ["public-key", "Public key", () => publicKeyTab(key)],
+      may("kms:GetKeyPolicy") && ["policy", "Key policy", () => policyTab(key.Arn, key)],
     ),
   );
 }
@@ -153,9 +140,9 @@ function undescribedKeyPage(id, error) {
     { title: id, parents: [["Customer managed keys", href(["keys"])]] },
     problem(error),
     tabs(
-      ["policy", "Key policy", () => policyTab(id)],
-      ["grants", "Grants", () => grantsTab(id)],
-      ["tags", "Tags", () => tagsTab(id)],
+      may("kms:GetKeyPolicy") && ["policy", "Key policy", () => policyTab(id)],
+      may("kms:ListGrants") && ["grants", "Grants", () => grantsTab(id)],
+      may("kms:ListResourceTags") && ["tags", "Tags", () => tagsTab(id)],
     ),
   );
 }

@@ -1,7 +1,7 @@
 // The grants of a key.
 
 import { resourceLink } from "../../app/links.js";
-import { mayOn } from "../../app/own-access.js";
+import { may } from "../../app/own-access.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { chips, emptyState, lines, mono, note, panel, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
@@ -33,7 +33,7 @@ export function grantsTab(KeyId, key) {
     ["Constraints", constraints],
     ["Created", (grant) => date(grant.CreationDate)],
   ];
-  if (isCustomerKey && mayOn(key.Arn, "kms:RevokeGrant")) {
+  if (isCustomerKey && may("kms:RevokeGrant")) {
     columns.push([
       "Actions",
       (grant) => rowButton("Revoke", grant.Name || grant.GrantId, () => revoke(KeyId, grant)),
@@ -51,7 +51,7 @@ export function grantsTab(KeyId, key) {
   const create =
     isCustomerKey &&
     key.KeyState === "Enabled" &&
-    mayOn(key.Arn, "kms:CreateGrant") &&
+    may("kms:CreateGrant") &&
     button("Create grant", () => createGrant(key));
   return panel(
     { title: "Grants", description: "A grant allows operations in addition to the key policy.", actions: create },

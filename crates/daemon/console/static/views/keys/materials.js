@@ -1,5 +1,6 @@
 // The key material that a key has had, and the deletion of imported material.
 
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, linkButton, rowButton } from "../../ui/buttons.js";
 import { emptyState, notice, panel, properties, stateBadge } from "../../ui/content.js";
@@ -39,7 +40,9 @@ export function materialsPanel(key, materials) {
   ];
   /** @param {KeyMaterial} material */
   const remove = ({ ImportState, KeyMaterialId: id }) =>
-    ImportState === "IMPORTED" && rowButton("Delete", `key material ${id}`, () => deleteMaterial(key, id));
+    ImportState === "IMPORTED" &&
+    may("kms:DeleteImportedKeyMaterial") &&
+    rowButton("Delete", `key material ${id}`, () => deleteMaterial(key, id));
   if (isImported) headers.push(["Expires", (material) => dateTime(material.ValidTo)], ["Actions", remove, "shrink"]);
   return panel(
     { title: "Key materials", actions: isImported && importButton(key) },
@@ -52,7 +55,10 @@ export function materialsPanel(key, materials) {
 /** @param {Key} key */
 export function singleMaterialPanel(key) {
   const isMissing = key.KeyState === "PendingImport";
-  const actions = [!isMissing && button("Delete key material", () => deleteMaterial(key)), importButton(key)];
+  const actions = [
+    !isMissing && may("kms:DeleteImportedKeyMaterial") && button("Delete key material", () => deleteMaterial(key)),
+    importButton(key),
+  ];
   return panel(
     { title: "Imported key material", actions },
     isMissing ? emptyState("No key material") : properties(["Expires", dateTime(key.ValidTo) ?? "Never"]),

@@ -1,7 +1,6 @@
 // Shows a key policy as key administrators and key users, and as JSON.
 
 import { resourceLink } from "../../app/links.js";
-import { mayOn } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { linkButton } from "../../ui/buttons.js";
 import { chips, codeBlock, note, panel, properties } from "../../ui/content.js";
@@ -18,10 +17,7 @@ export async function policyTab(KeyId, key) {
   const policy = await readPolicy(KeyId);
   const permissions = key && parsePolicy(key, policy);
   const isCustomerKey = key?.KeyManager === "CUSTOMER";
-  const edit =
-    isCustomerKey &&
-    mayOn(key.Arn, "kms:PutKeyPolicy") &&
-    linkButton("Edit key policy", href(["keys", key.KeyId, "policy"]));
+  const edit = isCustomerKey && linkButton("Edit key policy", href(["keys", key.KeyId, "policy"]));
   return panel(
     {
       title: "Key policy",

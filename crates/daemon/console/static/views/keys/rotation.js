@@ -2,6 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, linkButton } from "../../ui/buttons.js";
 import { columns, note, notice, panel, properties, stateBadge } from "../../ui/content.js";
@@ -27,6 +28,8 @@ export function rotationTab(key) {
         "This key cannot be rotated",
         obstacle,
         key.KeyManager === "CUSTOMER" &&
+          may("kms:ListAliases") &&
+          may("kms:UpdateAlias") &&
           h("div", { class: "actions" }, linkButton("Move an alias", href(["keys", key.KeyId], { tab: "aliases" }))),
       ),
       key.Origin === "EXTERNAL" && singleMaterialPanel(key),
@@ -60,7 +63,8 @@ function automaticPanel(key) {
   const actions = h("div");
   const content = loaded(async () => {
     const status = await call("kms:GetKeyRotationStatus", { KeyId: key.Arn });
-    if (!readOnlyReason(key)) actions.replaceChildren(button("Edit rotation", () => editRotation(key, status)));
+    const canEdit = !readOnlyReason(key) && may("kms:EnableKeyRotation", "kms:DisableKeyRotation");
+    if (canEdit) actions.replaceChildren(button("Edit rotation", () => editRotation(key, status)));
     return properties(
       ["Status", stateBadge(status.KeyRotationEnabled ? "Enabled" : "Disabled")],
       status.RotationPeriodInDays && ["Rotation period", count(status.RotationPeriodInDays, "day")],
@@ -122,7 +126,7 @@ function onDemandPanel(key, materials) {
     {
       title: "On-demand key rotation",
       description: readOnlyReason(key) ?? purpose,
-      actions: !readOnlyReason(key) && button("Rotate now", rotate),
+      actions: !readOnlyReason(key) && may("kms:RotateKeyOnDemand") && button("Rotate now", rotate),
     },
     summary(),
   );

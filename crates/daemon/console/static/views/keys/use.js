@@ -2,11 +2,11 @@
 
 import { FileArgument } from "../../api/cli.js";
 import { call } from "../../api/client.js";
-import { mayOn } from "../../app/own-access.js";
+import { may } from "../../app/own-access.js";
 import { submitButton } from "../../ui/buttons.js";
 import { codeBlock, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
-import { field, input, plainOptions, select } from "../../ui/fields.js";
+import { field, input, pairEditor, plainOptions, select } from "../../ui/fields.js";
 import { form } from "../../ui/form.js";
 import { usagePanel } from "../how-to-use.js";
 import { CURRENT_VERSION, isSymmetric } from "./key.js";
@@ -64,10 +64,12 @@ function algorithms(key) {
 function trial(key) {
   const isSigning = key.KeyUsage === "SIGN_VERIFY";
   if (!isSigning && key.KeyUsage !== "ENCRYPT_DECRYPT") return undefined;
-  if (!mayOn(key.Arn, isSigning ? "kms:Sign" : "kms:Encrypt")) return undefined;
+  if (!may(isSigning ? "kms:Sign" : "kms:Encrypt")) return undefined;
   // An algorithm for digests cannot sign a text.
   const algorithm = select(plainOptions(algorithms(key).filter((name) => !name.includes("_PH_"))));
   const [text, result] = [input({ required: true }), h("div", { role: "status" })];
+  // A policy can allow the key only with an encryption context.
+  const context = pairEditor(["Context key", "Context value"], "Add encryption context");
   async function submit() {
     fill(result);
     const [KeyId, data] = [key.Arn, btoa(String.fromCharCode(...new TextEncoder().encode(text.value)))];
@@ -76,7 +78,13 @@ function trial(key) {
       const { Signature } = await call("kms:Sign", request);
       fill(result, codeBlock("signature", Signature));
     } else {
-      const encrypted = await call("kms:Encrypt", { KeyId, Plaintext: data, EncryptionAlgorithm: algorithm.value });
+      const EncryptionContext = context.value().length > 0 ? Object.fromEntries(context.value()) : undefined;
+      const encrypted = await call("kms:Encrypt", {
+        KeyId,
+        Plaintext: data,
+        EncryptionAlgorithm: algorithm.value,
+        EncryptionContext,
+      });
       fill(result, codeBlock("ciphertext", encrypted.CiphertextBlob));
     }
   }
@@ -86,7 +94,12 @@ function trial(key) {
   return panel(
     { title: "Try it", description },
     form({
-      content: [field("Text", text), algorithm.length > 1 && field("Algorithm", algorithm), result],
+      content: [
+        field("Text", text),
+        algorithm.length > 1 && field("Algorithm", algorithm),
+        isSymmetric(key) && context.element,
+        result,
+      ],
       actions: submitButton(isSigning ? "Sign" : "Encrypt", "normal"),
       submit,
     }),

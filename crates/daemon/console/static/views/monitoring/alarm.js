@@ -1,6 +1,7 @@
 // The page of one alarm.
 
 import { pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { chart } from "../../ui/chart.js";
@@ -30,12 +31,13 @@ export async function alarmPage(name) {
   const draw = () => graph.show(() => alarmChart(alarm, range.seconds()));
   const range = rangeFilter(draw, Math.max(3 * 3600, 2 * periodOf(alarm) * alarm.EvaluationPeriods));
   draw();
+  const verb = alarm.ActionsEnabled ? "Disable" : "Enable";
   const actions = [
     !alarm.Metrics && linkButton("Edit", href(["alarms", name, "edit"])),
     menu(
       "Actions",
-      menuItem(alarm.ActionsEnabled ? "Disable alarm actions" : "Enable alarm actions", () => toggleActions(alarm)),
-      menuItem("Delete", () => deleteAlarm(name)),
+      may(`cloudwatch:${verb}AlarmActions`) && menuItem(`${verb} alarm actions`, () => toggleActions(alarm)),
+      may("cloudwatch:DeleteAlarms") && menuItem("Delete", () => deleteAlarm(name)),
     ),
   ];
   return page(
@@ -48,7 +50,7 @@ export async function alarmPage(name) {
     },
     panel({ title: describeCondition(alarm), actions: range.element }, graph.element),
     details(alarm),
-    history(name),
+    may("cloudwatch:DescribeAlarmHistory") && history(name),
   );
 }
 

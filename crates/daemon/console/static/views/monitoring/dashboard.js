@@ -2,6 +2,7 @@
 
 import { localArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate, route } from "../../app/router.js";
 import { button, menu, menuItem } from "../../ui/buttons.js";
 import { card, emptyState, note, page } from "../../ui/content.js";
@@ -32,12 +33,13 @@ export async function dashboardPage(name) {
   const until = end ? Date.parse(end) / 1000 : undefined;
   const grid = h("div", { class: "dashboard" });
   const ordered = widgets.toSorted((a, b) => (a.y ?? Infinity) - (b.y ?? Infinity) || (a.x ?? 0) - (b.x ?? 0));
+  const canEdit = may("cloudwatch:PutDashboard");
   /** @param {Widget} widget */
   const actionsOf = (widget) =>
     menu(
       [icon("more"), h("span", { class: "visually-hidden" }, `Actions for widget ${widgetTitle(widget)}`)],
-      menuItem("Edit", () => editWidget(dashboard, ordered, widget)),
-      menuItem("Remove", () => removeWidget(dashboard, widget)),
+      canEdit && menuItem("Edit", () => editWidget(dashboard, ordered, widget)),
+      canEdit && menuItem("Remove", () => removeWidget(dashboard, widget)),
     );
   const draw = () =>
     fill(
@@ -51,10 +53,10 @@ export async function dashboardPage(name) {
     refreshButton(draw),
     menu(
       "Actions",
-      menuItem("View/edit source", () => editSource(dashboard)),
-      menuItem("Delete dashboard", () => deleteDashboard(name)),
+      canEdit && menuItem("View/edit source", () => editSource(dashboard)),
+      may("cloudwatch:DeleteDashboards") && menuItem("Delete dashboard", () => deleteDashboard(name)),
     ),
-    button("Add widget", () => addWidget(dashboard), "primary"),
+    canEdit && button("Add widget", () => addWidget(dashboard), "primary"),
   ];
   return page(
     {

@@ -3,6 +3,7 @@
 import { call } from "../../api/client.js";
 import { optional } from "../../api/error.js";
 import { pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate, route } from "../../app/router.js";
 import { button, link } from "../../ui/buttons.js";
 import { card, emptyState, page } from "../../ui/content.js";
@@ -13,6 +14,7 @@ import { dateTime } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
 
 export function dashboardList() {
+  const canCreate = may("cloudwatch:PutDashboard");
   const list = searchableTable({
     label: "Dashboards",
     searchLabel: "Search dashboards",
@@ -26,14 +28,14 @@ export function dashboardList() {
       emptyState(
         "No dashboards",
         "A dashboard shows the metrics and alarms that matter to you on one page.",
-        button("Create your first dashboard", createDashboard),
+        canCreate && button("Create your first dashboard", createDashboard),
       ),
   });
   return page(
     {
       title: "Dashboards",
       description: "Dashboards are shared by everyone in this account, in all Regions.",
-      actions: button("Create dashboard", createDashboard, "primary"),
+      actions: canCreate && button("Create dashboard", createDashboard, "primary"),
     },
     card(list.element),
   );

@@ -1,7 +1,7 @@
 // Changes to a parameter's description and key, and its deletion.
 
 import { call } from "../../api/client.js";
-import { may, mayOn } from "../../app/own-access.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { link, linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { note, notice, properties } from "../../ui/content.js";
@@ -21,20 +21,19 @@ import {
 } from "./parameter.js";
 import { protectionProperties } from "./protection.js";
 
-/** The actions of the buttons in `parameterActions`. */
-export const PARAMETER_ACTIONS = ["ssm:DeleteParameter", "ssm:PutParameter"];
+/** Returns whether the person may read the value of this page's parameter, and store it again. */
+export const mayRewrite = () => may("ssm:GetParameter") && may("ssm:PutParameter");
 
 /** @param {Parameter} parameter */
 export function parameterActions(parameter) {
-  const canWrite = mayOn(parameter.ARN, "ssm:PutParameter");
   return [
-    canWrite && linkButton("Edit value", parameterHref(parameter, "edit")),
+    linkButton("Edit value", parameterHref(parameter, "edit")),
     menu(
       "Parameter actions",
-      canWrite && menuItem("Edit description", () => editDescription(parameter)),
-      canWrite && parameter.KeyId && menuItem("Change encryption key", () => changeKey(parameter)),
+      mayRewrite() && menuItem("Edit description", () => editDescription(parameter)),
+      mayRewrite() && parameter.KeyId && menuItem("Change encryption key", () => changeKey(parameter)),
       may("cloudtrail:LookupEvents") && link("View events", href(["audit"], { resource: parameter.ARN })),
-      mayOn(parameter.ARN, "ssm:DeleteParameter") && menuItem("Delete parameter", () => remove(parameter)),
+      may("ssm:DeleteParameter") && menuItem("Delete parameter", () => remove(parameter)),
     ),
   ];
 }

@@ -2,9 +2,9 @@
 
 import { localArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
-import { isDenied, isNotFound } from "../../api/error.js";
+import { isNotFound } from "../../api/error.js";
 import { pathHref, resourceLink } from "../../app/links.js";
-import { isOnlyShared, readAccessTo } from "../../app/own-access.js";
+import { may } from "../../app/own-access.js";
 import { linkButton } from "../../ui/buttons.js";
 import { copyable, mono, notice, page, panel, properties } from "../../ui/content.js";
 import { dateTime } from "../../ui/format.js";
@@ -18,8 +18,8 @@ import { parameterUsage } from "../how-to-use.js";
 import { folderCrumbs, pathOf } from "../secrets/folders.js";
 import { valuePanel } from "../secrets/value.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
-import { PARAMETER_ACTIONS, parameterActions } from "./actions.js";
-import { DEFAULT_KEY_WARNING, describeParameter, parameterKey, readParameter } from "./parameter.js";
+import { parameterActions } from "./actions.js";
+import { DEFAULT_KEY_WARNING, describeParameter, parameterHref, parameterKey, readParameter } from "./parameter.js";
 import { versionsTab } from "./versions.js";
 
 /** @param {string} name */
@@ -27,10 +27,11 @@ export async function parameterPage(name) {
   const parents = folderCrumbs(pathOf(name));
   const value = valuePanel("Parameter", () => readParameter(name));
   // Describing one parameter needs the permission to list all of them.
-  if (isOnlyShared("parameter", name)) return sharedParameterPage(name, value);
+  if (!may("ssm:DescribeParameters") && may("ssm:GetParameter", "strongroom:ShareAccess")) {
+    return undescribedParameterPage(name, value);
+  }
   try {
     const parameter = await describeParameter(name);
-    await readAccessTo(parameter.ARN, PARAMETER_ACTIONS);
     /** @type {import("../access/change.js").Asset} */
     const asset = { Type: "parameter", Name: parameter.Name, label: parameter.Name };
     const actions = [parameterActions(parameter), shareButton(asset)];
@@ -40,8 +41,8 @@ export async function parameterPage(name) {
       value,
       // The history contains values, so it is read only on request.
       tabs(
-        ["tags", "Tags", () => tagsTab(parameter)],
-        ["versions", "Versions", () => versionsTab(parameter)],
+        may("ssm:ListTagsForResource") && ["tags", "Tags", () => tagsTab(parameter)],
+        may("ssm:GetParameterHistory") && ["versions", "Versions", () => versionsTab(parameter)],
         accessTab(asset, parameter.ARN),
         ["use", "How to use", () => parameterUsage(parameter.Name)],
       ),
@@ -52,9 +53,7 @@ export async function parameterPage(name) {
       const folder = linkButton("Open as a folder", pathHref(`/${pathOf(name)}/`));
       return page({ title: name, parents }, problem(error, folder));
     }
-    // Permission to read one parameter does not imply permission to list all of them.
-    if (!isDenied(error)) throw error;
-    return page({ title: name, parents }, problem(error), value, parameterUsage(name));
+    throw error;
   }
 }
 
@@ -62,13 +61,14 @@ export async function parameterPage(name) {
  * @param {string} name
  * @param {Child} value
  */
-function sharedParameterPage(name, value) {
-  const heading = { title: name, parents: homeCrumbs() };
+function undescribedParameterPage(name, value) {
+  const edit = linkButton("Edit value", parameterHref({ Name: name }, "edit"));
+  const heading = { title: name, parents: homeCrumbs(), actions: edit };
   /** @type {import("../access/change.js").Asset} */
   const asset = { Type: "parameter", Name: name, label: name };
   if (!isOwner(asset)) return page(heading, value, parameterUsage(name));
   return page(
-    { ...heading, actions: shareButton(asset) },
+    { ...heading, actions: [edit, shareButton(asset)] },
     value,
     tabs(
       ["use", "How to use", () => parameterUsage(name)],

@@ -1,7 +1,8 @@
 // Creates a parameter, or stores a new version.
 
 import { call } from "../../api/client.js";
-import { href, navigate, parameter as query } from "../../app/router.js";
+import { may } from "../../app/own-access.js";
+import { navigate, parameter as query } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { page, panel } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
@@ -10,7 +11,7 @@ import { field, input, optionalLabel, select, tiles } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form, protectInput } from "../../ui/form.js";
 import { valueEditor } from "../secrets/editor.js";
-import { folderCrumbs, pathOf } from "../secrets/folders.js";
+import { folderCrumbs, folderHref, pathOf } from "../secrets/folders.js";
 import { VALUE_FILE, versionEditor } from "../secrets/new-version.js";
 import {
   DEFAULT_KEY,
@@ -67,7 +68,7 @@ export function createParameterPage() {
       value.element,
       commandPreview(() => [{ operation: "ssm:PutParameter", input: request(VALUE_FILE) }]),
     ],
-    actions: [linkButton("Cancel", href(["secrets"], { folder }), "plain"), submitButton("Create parameter")],
+    actions: [linkButton("Cancel", folderHref(folder), "plain"), submitButton("Create parameter")],
     async submit() {
       const created = request(value.value());
       await call("ssm:PutParameter", created);
@@ -83,11 +84,35 @@ export function createParameterPage() {
 
 /** @param {string} name */
 export async function editParameterPage(name) {
-  const item = await editable(name);
+  const item = !may("ssm:DescribeParameters") && may("ssm:PutParameter") ? undescribed(name) : await editable(name);
   return page(
     { title: "Edit parameter value", parents: [...folderCrumbs(pathOf(name)), [name, item.address]] },
     versionEditor(item),
   );
+}
+
+/**
+ * For a person who may not describe parameters. The server keeps the type, the key and the other settings. Only a read
+ * of the value shows the version, so a conflict is noticed only if the person has loaded the value.
+ * @param {string} Name
+ */
+function undescribed(Name) {
+  let isLoaded = false;
+  /** @type {import("../secrets/new-version.js").Editable} */
+  const item = {
+    kind: "Parameter",
+    address: parameterHref({ Name }),
+    version: "unknown",
+    summary: () => undefined,
+    async read() {
+      const value = await readParameter(Name);
+      isLoaded = true;
+      return value;
+    },
+    write: (Value) => ({ operation: "ssm:PutParameter", input: { Name, Value, Overwrite: true } }),
+    describe: async () => (isLoaded ? { ...item, version: (await readParameter(Name)).version } : item),
+  };
+  return item;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { collect, onePage, pages } from "../../api/pages.js";
 import { resourceLink } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
 import { rowButton } from "../../ui/buttons.js";
 import { chips, emptyState, note, panel, status } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
@@ -10,7 +11,7 @@ import { dateTime } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
 import { pagedTable, rowActions } from "../../ui/table.js";
 import { valuePanel } from "../secrets/value.js";
-import { confirmRewrite } from "./actions.js";
+import { confirmRewrite, mayRewrite } from "./actions.js";
 import { parameterKey, readParameter } from "./parameter.js";
 import { protection, protectionProperties } from "./protection.js";
 
@@ -28,9 +29,13 @@ export async function versionsTab(parameter) {
     const subject = `version ${version.Version}`;
     const value = () => valuePanel("Parameter", () => readParameter(Name, version.Version));
     return rowActions(
-      rowButton("View", subject, () => openDialog(`Version ${version.Version}`, value)),
-      rowButton("Edit labels", `of ${subject}`, () => editLabels(version)),
-      version !== versions[0] && rowButton("Make current", subject, () => makeCurrent(parameter, version)),
+      may("ssm:GetParameter") && rowButton("View", subject, () => openDialog(`Version ${version.Version}`, value)),
+      may("ssm:LabelParameterVersion") &&
+        may("ssm:UnlabelParameterVersion") &&
+        rowButton("Edit labels", `of ${subject}`, () => editLabels(version)),
+      version !== versions[0] &&
+        mayRewrite() &&
+        rowButton("Make current", subject, () => makeCurrent(parameter, version)),
     );
   }
   const list = pagedTable({

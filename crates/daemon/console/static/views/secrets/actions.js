@@ -1,6 +1,6 @@
 // Changes to a secret's description, and its deletion and restoration.
 
-import { may, mayOn } from "../../app/own-access.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { muted, note, properties } from "../../ui/content.js";
@@ -11,18 +11,14 @@ import { changeKey } from "./change-key.js";
 import { checkUnchanged, secretHref } from "./secret.js";
 
 const RECOVERY_DAYS = { min: 7, max: 30 };
-/** The actions of the buttons in `secretActions`. */
-export const SECRET_ACTIONS = ["DeleteSecret", "PutSecretValue", "RestoreSecret", "UpdateSecret"].map(
-  (name) => `secretsmanager:${name}`,
-);
 
 /** @param {Secret} secret */
 export function secretActions(secret) {
   /** @param {string} operation */
-  const can = (operation) => mayOn(secret.ARN, `secretsmanager:${operation}`);
+  const can = (operation) => may(`secretsmanager:${operation}`);
   if (secret.DeletedDate) return can("RestoreSecret") && button("Restore secret", () => restore(secret), "primary");
   return [
-    can("PutSecretValue") && linkButton("Edit value", secretHref(secret, "edit")),
+    linkButton("Edit value", secretHref(secret, "edit")),
     menu(
       "Secret actions",
       can("UpdateSecret") && menuItem("Edit description", () => editDescription(secret)),

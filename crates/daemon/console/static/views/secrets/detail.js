@@ -4,7 +4,8 @@ import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
 import { session } from "../../api/worker.js";
-import { isOnlyShared, mayOn, permissionsOn, readAccessTo } from "../../app/own-access.js";
+import { keyLink } from "../../app/links.js";
+import { isOnlyShared, may, permissionsOn } from "../../app/own-access.js";
 import { codeBlock, copyable, emptyState, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
 import { dateTime, indentJson, utcDate } from "../../ui/format.js";
 import { problem } from "../../ui/problem.js";
@@ -15,28 +16,22 @@ import { accessTab } from "../access/resource.js";
 import { homeCrumbs } from "../access/shared.js";
 import { secretUsage } from "../how-to-use.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
-import { SECRET_ACTIONS, secretActions } from "./actions.js";
+import { secretActions } from "./actions.js";
 import { folderCrumbs, pathOf } from "./folders.js";
 import { rotationTab } from "./rotation.js";
-import { DEFAULT_KEY, describeSecret, readSecret, secretKeyLink } from "./secret.js";
+import { DEFAULT_KEY, describeSecret, readSecret } from "./secret.js";
 import { valuePanel } from "./value.js";
 import { versionsTab } from "./versions.js";
-
-/** The actions of the tabs, and of the buttons on them. */
-const TAB_ACTIONS = ["GetResourcePolicy", "RotateSecret", "UntagResource", "UpdateSecretVersionStage"].map(
-  (name) => `secretsmanager:${name}`,
-);
 
 /** @param {string} SecretId A name or an ARN. */
 export async function secretPage(SecretId) {
   try {
     const secret = await describeSecret(SecretId);
-    await readAccessTo(secret.ARN, [...SECRET_ACTIONS, ...TAB_ACTIONS]);
     const asset = assetOf(secret);
     return page(
       {
         title: secret.Name,
-        parents: isOnlyShared("secret", secret.Name) ? homeCrumbs() : folderCrumbs(pathOf(secret.Name)),
+        parents: folderCrumbs(pathOf(secret.Name)),
         description: secret.Description,
         badge: secret.DeletedDate && stateBadge("PendingDeletion"),
         actions: [secretActions(secret), asset && !secret.DeletedDate && shareButton(asset)],
@@ -78,8 +73,6 @@ function assetOf({ ARN, Name }) {
  */
 function details(secret, asset) {
   const isShared = isOnlyShared("secret", secret.Name);
-  /** A shared secret has only the tabs that its user can use. @param {string} operation */
-  const offers = (operation) => !isShared || mayOn(secret.ARN, `secretsmanager:${operation}`);
   /** @type {import("../../ui/tabs.js").Tab} */
   const usage = ["use", "How to use", () => secretUsage(asset ? secret.Name : secret.ARN)];
   return [
@@ -95,7 +88,7 @@ function details(secret, asset) {
       { title: "Secret details" },
       properties(
         ["Secret ARN", copyable("ARN", secret.ARN)],
-        ["Encryption key", secretKeyLink(secret, secret.KmsKeyId || DEFAULT_KEY)],
+        ["Encryption key", keyLink(secret.KmsKeyId || DEFAULT_KEY)],
         ["Last retrieved (UTC)", utcDate(secret.LastAccessedDate)],
         ["Created", dateTime(secret.CreatedDate)],
         ["Last changed", dateTime(secret.LastChangedDate)],
@@ -104,12 +97,12 @@ function details(secret, asset) {
     !secret.DeletedDate && valuePanel("Secret", () => readSecret(secret.ARN)),
     tabs(
       isShared && usage,
-      ["versions", "Versions", () => versionsTab(secret)],
+      may("secretsmanager:ListSecretVersionIds") && ["versions", "Versions", () => versionsTab(secret)],
       asset && accessTab(asset, secret.ARN),
-      offers("RotateSecret") && ["rotation", "Rotation", () => rotationTab(secret)],
-      offers("GetResourcePolicy") && ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
-      // The level Write can add one particular tag, which is too little for the editor.
-      ["tags", "Tags", () => tagsTab(secret, offers("UntagResource"))],
+      (!isShared || may("secretsmanager:RotateSecret")) && ["rotation", "Rotation", () => rotationTab(secret)],
+      !secret.DeletedDate &&
+        may("secretsmanager:GetResourcePolicy") && ["policy", "Resource permissions", () => resourcePolicy(secret.ARN)],
+      ["tags", "Tags", () => tagsTab(secret)],
       !isShared && usage,
     ),
   ];
@@ -126,14 +119,11 @@ async function resourcePolicy(SecretId) {
   );
 }
 
-/**
- * @param {Secret} secret
- * @param {boolean} isEditable
- */
-function tagsTab({ ARN: SecretId, Tags: tags = [], DeletedDate }, isEditable) {
+/** @param {Secret} secret */
+function tagsTab({ ARN: SecretId, Tags: tags = [], DeletedDate }) {
   const edit = editTagsButton("secret", tags, {
     add: (Tags) => ({ operation: "secretsmanager:TagResource", input: { SecretId, Tags } }),
     remove: (TagKeys) => ({ operation: "secretsmanager:UntagResource", input: { SecretId, TagKeys } }),
   });
-  return tagsPanel(tags, !DeletedDate && isEditable && edit);
+  return tagsPanel(tags, !DeletedDate && edit);
 }

@@ -1,7 +1,7 @@
 // Creates a secret, or stores a new version. The value never appears in an address or in a command.
 
 import { call } from "../../api/client.js";
-import { href, navigate, parameter } from "../../app/router.js";
+import { navigate, parameter } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { notice, page, panel } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
@@ -10,7 +10,7 @@ import { field, input, optionalLabel } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form, protectInput } from "../../ui/form.js";
 import { valueEditor } from "./editor.js";
-import { folderCrumbs, pathOf } from "./folders.js";
+import { folderCrumbs, folderHref, pathOf } from "./folders.js";
 import { VALUE_FILE, versionEditor } from "./new-version.js";
 import { currentVersion, DEFAULT_KEY, describeSecret, readSecret, secretHref } from "./secret.js";
 
@@ -42,7 +42,7 @@ export function createSecretPage() {
       value.element,
       commandPreview(() => [{ operation: "secretsmanager:CreateSecret", input: request(VALUE_FILE) }]),
     ],
-    actions: [linkButton("Cancel", href(["secrets"], { folder }), "plain"), submitButton("Create secret")],
+    actions: [linkButton("Cancel", folderHref(folder), "plain"), submitButton("Create secret")],
     async submit() {
       const created = await call("secretsmanager:CreateSecret", request(value.value()));
       navigate(secretHref(created));

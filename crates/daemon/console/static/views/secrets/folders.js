@@ -1,6 +1,7 @@
 // Secrets and parameters as one tree. A folder is a prefix such as `shop/prod/`; a name's leading slash is ignored.
 
 import { pages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { matches } from "../../ui/filters.js";
 
@@ -18,6 +19,11 @@ const PARAMETER_FOLDER = /^(?!aws|ssm)([\w.-]+\/){0,14}$/i;
 /** @param {string} name */
 export const pathOf = (name) => name.replace(/^\//, "");
 
+const mayList = () => may("secretsmanager:ListSecrets", "ssm:DescribeParameters");
+
+/** A person who may not list finds their folders on the home page. @param {string} folder */
+export const folderHref = (folder) => (mayList() ? href(["secrets"], { folder }) : href(["home"]));
+
 /**
  * Returns the breadcrumbs that lead to a secret, a parameter or a folder.
  * @param {string} path
@@ -25,6 +31,7 @@ export const pathOf = (name) => name.replace(/^\//, "");
  * @returns {[string, string][]}
  */
 export function folderCrumbs(path, query = {}) {
+  if (!mayList()) return [["Home", href(["home"])]];
   const levels = path.match(/[^/]*\/(?=.)/g) ?? [];
   return [TITLE, ...levels].map((label, depth) => [
     label.replace(/(?<=.)\/$/, ""),

@@ -2,6 +2,7 @@
 
 import { mapPages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
 import { href, parameter as query } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
 import { card, emptyState, muted, note, page, stateBadge, status } from "../../ui/content.js";
@@ -26,6 +27,11 @@ const KINDS = [
   ["", TITLE],
   ["secrets", "Only secrets"],
   ["parameters", "Only parameters"],
+];
+/** @type {[kind: string, action: string, read: typeof secretsIn][]} */
+const LISTS = [
+  ["secrets", "secretsmanager:ListSecrets", secretsIn],
+  ["parameters", "ssm:DescribeParameters", parametersIn],
 ];
 
 /** @param {Secret} secret */
@@ -70,8 +76,11 @@ function contents(folder) {
     const [search, own] = [query("search"), h("div", { class: "stack" })];
     fill(notes, own);
     const sources = [];
-    if (kind.value !== "parameters") sources.push(secretsIn(folder, search));
-    if (kind.value !== "secrets") sources.push(parametersIn(folder, search));
+    for (const [name, action, read] of LISTS.filter(([each]) => ["", each].includes(kind.value))) {
+      // A person who may list neither kind gets the server's denials.
+      if (may(action) || !may(...LISTS.map(([, each]) => each))) sources.push(read(folder, search));
+      else own.append(note(`The list omits ${name}, because you lack ${action}.`));
+    }
     const children = childrenOf(folder);
     let batches = 0;
     return mapPages(
@@ -85,9 +94,11 @@ function contents(folder) {
 
   function empty() {
     if (notes.querySelector("[role=alert]")) return undefined;
+    const listed = LISTS.filter(([name, action]) => ["", name].includes(kind.value) && may(action));
+    if (listed.length === 0) return undefined;
     if (query("search")) return noMatches(query("search"));
     const scope = folder ? "This folder" : "This account";
-    return emptyState(`No ${kind.value || "secrets or parameters"}`, `${scope} has none in this Region.`);
+    return emptyState(`No ${listed.map(([name]) => name).join(" or ")}`, `${scope} has none in this Region.`);
   }
 
   /** @type {ReturnType<typeof pagedTable>} */

@@ -13,6 +13,7 @@ import { form, protectInput } from "../../ui/form.js";
 import { indentJson } from "../../ui/format.js";
 import { InputError, problem } from "../../ui/problem.js";
 import { valueEditor } from "./editor.js";
+import { mayRead } from "./value.js";
 
 /**
  * @typedef {object} Editable A secret or a parameter, as it was last described.
@@ -49,11 +50,11 @@ export function versionEditor(item) {
       title: `${item.kind} value`,
       description: "Saving creates a new version. You can return to the current one later.",
     },
-    note("Loading the current value shows it on the screen, and the audit log records it."),
+    mayRead(item.kind) && note("Loading the current value shows it on the screen, and the audit log records it."),
     h(
       "div",
       { class: "actions" },
-      button("Load current value", load, "primary"),
+      mayRead(item.kind) && button("Load current value", load, "primary"),
       button("Replace without reading", () => edit()),
     ),
     feedback,

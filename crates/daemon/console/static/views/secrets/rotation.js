@@ -1,6 +1,7 @@
 // The rotation of a secret. Only the audit log knows why a rotation failed.
 
 import { concatPages } from "../../api/pages.js";
+import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link } from "../../ui/buttons.js";
 import { copyable, emptyState, note, panel, properties } from "../../ui/content.js";
@@ -18,10 +19,13 @@ import { checkUnchanged } from "./secret.js";
 /** @param {Secret} secret */
 export function rotationTab(secret) {
   const { ScheduleExpression, AutomaticallyAfterDays: days, Duration } = secret.RotationRules ?? {};
+  const canRotate = may("secretsmanager:RotateSecret");
   const actions = !secret.DeletedDate && [
-    secret.RotationEnabled && button("Turn off rotation", () => turnOff(secret)),
-    secret.RotationEnabled && button("Rotate now", () => rotate(secret)),
-    button(secret.RotationEnabled ? "Edit rotation" : "Turn on rotation", () => configure(secret)),
+    secret.RotationEnabled &&
+      may("secretsmanager:CancelRotateSecret") &&
+      button("Turn off rotation", () => turnOff(secret)),
+    secret.RotationEnabled && canRotate && button("Rotate now", () => rotate(secret)),
+    canRotate && button(secret.RotationEnabled ? "Edit rotation" : "Turn on rotation", () => configure(secret)),
   ];
   return [
     panel(
@@ -39,7 +43,7 @@ export function rotationTab(secret) {
         ],
       ),
     ),
-    secret.RotationLambdaARN && failurePanel(secret),
+    secret.RotationLambdaARN && may("cloudtrail:LookupEvents") && failurePanel(secret),
   ];
 }
 

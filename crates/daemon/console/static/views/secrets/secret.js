@@ -3,8 +3,6 @@
 import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { session } from "../../api/worker.js";
-import { keyLink } from "../../app/links.js";
-import { isOnlyShared, may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { stateBadge } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
@@ -33,15 +31,6 @@ export async function readSecret(SecretId, VersionId) {
  */
 export function secretHref({ ARN, Name }, ...more) {
   return href(["secrets", parseArn(ARN)?.account === session().account ? Name : ARN, ...more]);
-}
-
-/**
- * Sharing a secret does not let its user open its key.
- * @param {Secret} secret
- * @param {string} key An ID, ARN or alias.
- */
-export function secretKeyLink({ Name }, key) {
-  return isOnlyShared("secret", Name) && !may("kms:ListKeys") && !isOnlyShared("key", key) ? key : keyLink(key);
 }
 
 /** Marks a deleted secret after its name in a list. @param {{ DeletionDate?: number }} secret */

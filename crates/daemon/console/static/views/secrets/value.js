@@ -1,5 +1,6 @@
 // The value of a secret or a parameter. It is requested only when the user asks, and leaves the page after 30 seconds.
 
+import { may } from "../../app/own-access.js";
 import { button } from "../../ui/buttons.js";
 import { codeBlock, copyable, disclosure, note, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
@@ -9,6 +10,10 @@ import { table } from "../../ui/table.js";
 import { parseFields, plainValue } from "./fields.js";
 
 const REVEAL_SECONDS = 30;
+const READ_ACTIONS = { Secret: "secretsmanager:GetSecretValue", Parameter: "ssm:GetParameter" };
+
+/** Returns whether the person may read the value on this page, with the use of its key. @param {ValueKind} kind */
+export const mayRead = (kind) => may(READ_ACTIONS[kind]);
 
 /**
  * @param {ValueKind} kind
@@ -16,6 +21,10 @@ const REVEAL_SECONDS = 30;
  */
 export function valuePanel(kind, read) {
   const subject = `${kind.toLowerCase()} value`;
+  if (!mayRead(kind)) {
+    const needs = `To read it, you need ${READ_ACTIONS[kind]}, and kms:Decrypt on the key that encrypts it.`;
+    return panel({ title: `${kind} value` }, note(needs));
+  }
   const content = h("div", { class: "stack" });
   const feedback = h("div", { role: "status", class: "stack" });
   const toggle = button("", () => (timer ? hide() : withValue(reveal)));

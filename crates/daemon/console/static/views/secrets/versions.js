@@ -1,14 +1,15 @@
 // The versions of a secret, and the return to an earlier one.
 
 import { pages } from "../../api/pages.js";
-import { mayOn } from "../../app/own-access.js";
+import { keyLink } from "../../app/links.js";
+import { may } from "../../app/own-access.js";
 import { rowButton } from "../../ui/buttons.js";
 import { chips, emptyState, lines, mono, note, notice, panel, properties } from "../../ui/content.js";
 import { confirmChange, openDialog } from "../../ui/dialog.js";
 import { dateTime, utcDate } from "../../ui/format.js";
 import { pagedTable, rowActions } from "../../ui/table.js";
-import { checkUnchanged, currentVersion, DEFAULT_KEY, readSecret, secretKeyLink } from "./secret.js";
-import { valuePanel } from "./value.js";
+import { checkUnchanged, currentVersion, DEFAULT_KEY, readSecret } from "./secret.js";
+import { mayRead, valuePanel } from "./value.js";
 
 /** @typedef {Responses["secretsmanager:ListSecretVersionIds"]["Versions"][number]} Version */
 
@@ -32,9 +33,9 @@ export function versionsTab(secret) {
     const { VersionId: id, VersionStages = [] } = version;
     const value = () => valuePanel("Secret", () => readSecret(secret.ARN, id));
     return rowActions(
-      rowButton("View", `version ${id}`, () => openDialog(`Version ${id}`, value)),
+      mayRead("Secret") && rowButton("View", `version ${id}`, () => openDialog(`Version ${id}`, value)),
       !VersionStages.includes("AWSCURRENT") &&
-        mayOn(secret.ARN, "secretsmanager:UpdateSecretVersionStage") &&
+        may("secretsmanager:UpdateSecretVersionStage") &&
         rowButton("Make current", id, () => makeCurrent(secret, version)),
     );
   }
@@ -43,7 +44,7 @@ export function versionsTab(secret) {
     columns: [
       ["Version ID", (version) => mono(version.VersionId)],
       ["Staging labels", (version) => chips(version.VersionStages ?? [])],
-      ["Encryption keys", (version) => lines(keysOf(version).map((key) => secretKeyLink(secret, key)))],
+      ["Encryption keys", (version) => lines(keysOf(version).map((key) => keyLink(key)))],
       ["Created", (version) => dateTime(version.CreatedDate)],
       ["Last retrieved (UTC)", (version) => utcDate(version.LastAccessedDate)],
       ["Actions", (version) => !secret.DeletedDate && actions(version), "shrink"],

@@ -165,7 +165,10 @@ impl<'a> OwnActions<'a> {
             && (action.starts_with("iam:") || action.starts_with("strongroom:"));
         is_unserved
             || match action {
-                "strongroom:AllowAccess" => !can_change_policies("Put"),
+                "secretsmanager:RotateSecret" => !subject.could_have("lambda:InvokeFunction"),
+                "strongroom:AllowAccess" => {
+                    !can_change_policies("Put") || !subject.could_have(SIMULATE)
+                }
                 "strongroom:RevokeAccess" => {
                     !["Put", "Delete"].into_iter().any(can_change_policies)
                 }
