@@ -28,8 +28,29 @@ pub(crate) const CREDENTIAL_ADDED: Declaration =
     Declaration::new(Reachable, |subject| subject.found.cloned()).after(credential);
 pub(crate) const PROVIDER_TRUSTED: Declaration = Declaration::new(Reachable, trusted_provider);
 pub(crate) const PROVIDER_REMOVED: Declaration = Declaration::new(Unusable, removed_provider);
+pub(crate) const GIVEN: Declaration =
+    Declaration::routine(Reachable, |subject| routine(subject, "got", "joined"));
+pub(crate) const TAKEN: Declaration =
+    Declaration::routine(Unusable, |subject| routine(subject, "lost", "left"));
 
 const PROVIDER_OPTION: &str = "open-id-connect-provider-arn";
+
+/// Says who got or lost a policy, or joined or left a group, with the verb for each case.
+fn routine(subject: &Subject<'_>, of_policy: &str, of_group: &str) -> Option<Description> {
+    let ((kind, name), given) = (undo::holder(subject), |name| subject.parameter(name));
+    let sentence = match (given("policyArn"), given("policyName")) {
+        (Some(arn), _) => {
+            let policy = arn.rsplit('/').next()?;
+            format!("The {kind} {name} {of_policy} the policy {policy}.")
+        }
+        (_, Some(policy)) => format!("The {kind} {name} {of_policy} the inline policy {policy}."),
+        // As for `strongroom group`, so that a summary lists the change once.
+        _ => format!("{name} {of_group} the group {}.", given("groupName")?),
+    };
+    subject
+        .is_change()
+        .then(|| Description::new(sentence, None))
+}
 
 fn credential<'s>(subject: &'s Subject<'s>) -> Task<'s, Option<Description>> {
     Box::pin(async move {

@@ -108,10 +108,10 @@ pub(crate) const TABLES: &[&[Row]] = &[
 ];
 
 table! {
-    "AddUserToGroup" query::<groups::AddUserToGroup>, Entity ["iam:AddUserToGroup"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
-    "AttachGroupPolicy" query::<attachments::AttachPolicy<wire::AttachGroupPolicyRequest>>, Entity ["iam:AttachGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
-    "AttachRolePolicy" query::<attachments::AttachPolicy<wire::AttachRolePolicyRequest>>, Entity ["iam:AttachRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
-    "AttachUserPolicy" query::<attachments::AttachPolicy<wire::AttachUserPolicyRequest>>, Entity ["iam:AttachUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
+    "AddUserToGroup" query::<groups::AddUserToGroup>, Entity ["iam:AddUserToGroup"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
+    "AttachGroupPolicy" query::<attachments::AttachPolicy<wire::AttachGroupPolicyRequest>>, Entity ["iam:AttachGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
+    "AttachRolePolicy" query::<attachments::AttachPolicy<wire::AttachRolePolicyRequest>>, Entity ["iam:AttachRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
+    "AttachUserPolicy" query::<attachments::AttachPolicy<wire::AttachUserPolicyRequest>>, Entity ["iam:AttachUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
     "CreateAccessKey" query::<access_keys::CreateAccessKey>, Entity ["iam:CreateAccessKey"], Mutation, Noted => [harms::CREDENTIAL_ADDED, harm::ROUTINE_REACH];
     "CreateGroup" query::<groups::CreateGroup>, Entity ["iam:CreateGroup"], Mutation, Noted => [];
     "CreatePolicy" query::<managed_policies::CreatePolicy>, Entity ["iam:CreatePolicy", "iam:TagPolicy"], Mutation, Noted => [];
@@ -120,18 +120,18 @@ table! {
     "CreateUser" query::<users::CreateUser>, Entity ["iam:CreateUser", "iam:TagUser"], Mutation, Noted => [harms::PROMOTED, harms::JUDGED];
     "DeleteAccessKey" query::<access_keys::DeleteAccessKey>, Entity ["iam:DeleteAccessKey"], Mutation => [harm::ROUTINE_LOSS];
     "DeleteGroup" query::<groups::DeleteGroup>, Entity ["iam:DeleteGroup"], Mutation => [harms::JUDGED, harm::ROUTINE_DELETION];
-    "DeleteGroupPolicy" query::<inline_policies::DeletePolicy<wire::DeleteGroupPolicyRequest>>, Entity ["iam:DeleteGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
+    "DeleteGroupPolicy" query::<inline_policies::DeletePolicy<wire::DeleteGroupPolicyRequest>>, Entity ["iam:DeleteGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
     "DeletePolicy" query::<managed_policies::DeletePolicy>, Entity ["iam:DeletePolicy"], Mutation => [harms::JUDGED, harm::ROUTINE_DELETION];
     "DeletePolicyVersion" query::<managed_policies::DeletePolicyVersion>, Entity ["iam:DeletePolicyVersion"], Mutation => [harm::ROUTINE_DELETION];
     "DeleteRole" query::<roles::DeleteRole>, Entity ["iam:DeleteRole"], Mutation => [harms::JUDGED, harm::ROUTINE_DELETION];
     "DeleteRolePermissionsBoundary" query::<attachments::DeleteBoundary<wire::DeleteRolePermissionsBoundaryRequest>>, Entity ["iam:DeleteRolePermissionsBoundary"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
-    "DeleteRolePolicy" query::<inline_policies::DeletePolicy<wire::DeleteRolePolicyRequest>>, Entity ["iam:DeleteRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
+    "DeleteRolePolicy" query::<inline_policies::DeletePolicy<wire::DeleteRolePolicyRequest>>, Entity ["iam:DeleteRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
     "DeleteUser" query::<users::DeleteUser>, Entity ["iam:DeleteUser"], Mutation => [harms::JUDGED, harm::ROUTINE_DELETION];
     "DeleteUserPermissionsBoundary" query::<attachments::DeleteBoundary<wire::DeleteUserPermissionsBoundaryRequest>>, Entity ["iam:DeleteUserPermissionsBoundary"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
-    "DeleteUserPolicy" query::<inline_policies::DeletePolicy<wire::DeleteUserPolicyRequest>>, Entity ["iam:DeleteUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
-    "DetachGroupPolicy" query::<attachments::DetachPolicy<wire::DetachGroupPolicyRequest>>, Entity ["iam:DetachGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
-    "DetachRolePolicy" query::<attachments::DetachPolicy<wire::DetachRolePolicyRequest>>, Entity ["iam:DetachRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
-    "DetachUserPolicy" query::<attachments::DetachPolicy<wire::DetachUserPolicyRequest>>, Entity ["iam:DetachUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
+    "DeleteUserPolicy" query::<inline_policies::DeletePolicy<wire::DeleteUserPolicyRequest>>, Entity ["iam:DeleteUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
+    "DetachGroupPolicy" query::<attachments::DetachPolicy<wire::DetachGroupPolicyRequest>>, Entity ["iam:DetachGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
+    "DetachRolePolicy" query::<attachments::DetachPolicy<wire::DetachRolePolicyRequest>>, Entity ["iam:DetachRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
+    "DetachUserPolicy" query::<attachments::DetachPolicy<wire::DetachUserPolicyRequest>>, Entity ["iam:DetachUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
     "GetAccessKeyLastUsed" query::<access_keys::GetAccessKeyLastUsed>, Entity ["iam:GetAccessKeyLastUsed"], Read;
     "GetAccountAuthorizationDetails" query::<account::GetAccountAuthorizationDetails>, Account ["iam:GetAccountAuthorizationDetails"], Read;
     "GetAccountSummary" query::<summary::GetAccountSummary>, Account ["iam:GetAccountSummary"], Read;
@@ -162,12 +162,12 @@ table! {
     "ListUserPolicies" query::<inline_policies::ListPolicies<wire::ListUserPoliciesRequest>>, Entity ["iam:ListUserPolicies"], Read;
     "ListUserTags" query::<tags::ListTags<wire::ListUserTagsRequest>>, Entity ["iam:ListUserTags"], Read;
     "ListUsers" query::<users::ListUsers>, Entity ["iam:ListUsers"], Read;
-    "PutGroupPolicy" query::<inline_policies::PutPolicy<wire::PutGroupPolicyRequest>>, Entity ["iam:PutGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
+    "PutGroupPolicy" query::<inline_policies::PutPolicy<wire::PutGroupPolicyRequest>>, Entity ["iam:PutGroupPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
     "PutRolePermissionsBoundary" query::<attachments::PutBoundary<wire::PutRolePermissionsBoundaryRequest>>, Entity ["iam:PutRolePermissionsBoundary"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
-    "PutRolePolicy" query::<inline_policies::PutPolicy<wire::PutRolePolicyRequest>>, Entity ["iam:PutRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
+    "PutRolePolicy" query::<inline_policies::PutPolicy<wire::PutRolePolicyRequest>>, Entity ["iam:PutRolePolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
     "PutUserPermissionsBoundary" query::<attachments::PutBoundary<wire::PutUserPermissionsBoundaryRequest>>, Entity ["iam:PutUserPermissionsBoundary"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
-    "PutUserPolicy" query::<inline_policies::PutPolicy<wire::PutUserPolicyRequest>>, Entity ["iam:PutUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
-    "RemoveUserFromGroup" query::<groups::RemoveUserFromGroup>, Entity ["iam:RemoveUserFromGroup"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_LOSS];
+    "PutUserPolicy" query::<inline_policies::PutPolicy<wire::PutUserPolicyRequest>>, Entity ["iam:PutUserPolicy"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::GIVEN];
+    "RemoveUserFromGroup" query::<groups::RemoveUserFromGroup>, Entity ["iam:RemoveUserFromGroup"], Mutation => [harms::PROMOTED, harms::JUDGED, harms::TAKEN];
     "SetDefaultPolicyVersion" query::<managed_policies::SetDefaultPolicyVersion>, Entity ["iam:SetDefaultPolicyVersion"], Mutation => [harms::PROMOTED, harms::JUDGED, harm::ROUTINE_REACH];
     "SimulateCustomPolicy" query::<simulation::SimulateCustomPolicy>, Account ["iam:SimulateCustomPolicy"], Read;
     "SimulatePrincipalPolicy" query::<simulation::SimulatePrincipalPolicy>, Entity ["iam:SimulatePrincipalPolicy"], Read;

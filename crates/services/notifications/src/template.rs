@@ -242,8 +242,11 @@ fn filtered(value: &str, filter: &str) -> Option<String> {
             }
             let start = (0..=kept).rev().find_map(|end| value.get(..end))?;
             // The beginning of a command could do something else than the whole.
-            let lines = start.rfind('\n').and_then(|end| start.get(..=end));
-            format!("{}{ELLIPSIS}", lines.unwrap_or(start))
+            let line = start.rsplit('\n').next().unwrap_or_default();
+            let has_command = line.contains("aws ") || line.contains("strongroom ");
+            let earlier = start.strip_suffix(line);
+            let earlier = earlier.filter(|lines| has_command && !lines.is_empty());
+            format!("{}{ELLIPSIS}", earlier.unwrap_or(start))
         }
     })
 }

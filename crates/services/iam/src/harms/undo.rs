@@ -80,7 +80,7 @@ fn former_trust(subject: &Subject<'_>) -> Option<String> {
 }
 
 /// Returns the kind and name of the user, group or role whose permissions change.
-fn holder<'s>(subject: &'s Subject<'_>) -> (&'static str, &'s str) {
+pub(super) fn holder<'s>(subject: &'s Subject<'_>) -> (&'static str, &'s str) {
     let mut kinds = ["user", "group", "role"].into_iter();
     let found = kinds.find_map(|kind| Some((kind, subject.parameter(&format!("{kind}Name"))?)));
     found.unwrap_or_default()

@@ -83,7 +83,7 @@ pub(super) fn notification(event: &EventRecord, target: &Target) -> Notification
             directed(&event.undo),
             directed(&event.next_step),
         ),
-        true => (summary(event, &target), None, None),
+        true => (summary(event), None, None),
     };
     let names = event.names.iter().flatten();
     let names = Vec::from_iter(names.map(|name| key_id(name).unwrap_or(name)));
@@ -91,7 +91,8 @@ pub(super) fn notification(event: &EventRecord, target: &Target) -> Notification
         Some(harm) => message.member("Harm", harm),
         None => message,
     };
-    // The undo can be long, and a receiver with a limit loses the end.
+    let search = (event.is_summary() || event.is_routine()).then(|| search(event, &target));
+    // The commands can be long, and a receiver with a limit loses the end.
     message
         .member("Name", event.name.as_str())
         .member("Count", event.count)
@@ -101,6 +102,7 @@ pub(super) fn notification(event: &EventRecord, target: &Target) -> Notification
         .field("Account", "Account", event.account.as_deref())
         .field("Server", "Server", event.server.as_deref())
         .list("Resources", "Resource", &event.resources)
+        .field("Search", "To list them", search.as_deref())
         .field("NextStep", "Next step", next_step.as_deref())
         .field("Undo", "To undo", undo.as_deref())
         .finish(&event.id, &event.topic)
@@ -124,7 +126,7 @@ fn in_account(undo: String, record: &Record) -> String {
     }
 }
 
-fn summary(event: &EventRecord, target: &Target) -> Message {
+fn summary(event: &EventRecord) -> Message {
     let last = iso8601(event.last_time.into());
     let (events, listed) = match event.is_routine() {
         true => (
@@ -139,9 +141,8 @@ fn summary(event: &EventRecord, target: &Target) -> Message {
     let subject = format!(
         "{events}. At most {SHORT_NAMES_MAX} {listed}, and {NAMES_MAX} people and resources, follow."
     );
-    let message = Message::new("Event", event.time.into(), &subject)
-        .field("LastTime", "Until", Some(&last))
-        .field("Search", "To list them", Some(&search(event, target)));
+    let message =
+        Message::new("Event", event.time.into(), &subject).field("LastTime", "Until", Some(&last));
     match event.is_routine() {
         true => message.list("Changes", "Change", &event.changes()),
         false => message,
