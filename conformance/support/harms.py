@@ -59,7 +59,7 @@ class Site:
         return message
 
     def undo(self, message: Json) -> None:
-        self.shell(message["Undo"])
+        self.paste(message["Undo"])
         self.undone.append(message)
 
     def check_routes(self, service: str) -> None:
@@ -78,6 +78,13 @@ class Site:
         programs = {"aws": str(AWS), "strongroom": self.server.program}
         functions = "".join(f'{name}() {{ {shlex.quote(path)} "$@"; }}; ' for name, path in programs.items())
         return str(self.server.run("sh", "-ec", functions + script, status=0, **keys | self.variables))
+
+    def paste(self, script: str) -> str:
+        """Runs printed commands in a shell that selects another server and Region. None of them may go there."""
+        elsewhere = f"AWS_ENDPOINT_URL={self.webhook.url}/elsewhere AWS_REGION=sa-east-1 AWS_DEFAULT_REGION=sa-east-1"
+        printed = self.shell(f"export {elsewhere}; {script}")
+        assert not any(post.path.startswith("/elsewhere") for post in self.webhook.posts), script
+        return printed
 
     def check_silence(self) -> None:
         """Checks that no message has come, or waits, beyond those that `causes` has seen."""

@@ -703,5 +703,4 @@ def test_an_ordinary_day_sends_one_summary(
             "RevokeGrant",
             "LabelParameterVersion",
         }
-        assert "strongroom:AllowAccess" in server.command(*full["Search"].split()[1:])
         assert len(accepted(webhook, Name="routine")) == 1

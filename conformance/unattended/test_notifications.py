@@ -311,7 +311,9 @@ def test_a_flood_becomes_a_summary_and_hides_no_watched_read(server: Node, webho
     eventually(lambda: sum(message["Count"] for message in accepted(webhook, Name="GetSecretValue")) >= 50)
     *singles, summary = accepted(webhook, Name="GetSecretValue")
     assert (len(singles), summary["Count"]) == (10, 40)
-    listed = server.command(*shlex.split(summary["Search"])[1:])
+    root = server.nodes.root
+    keys = {"AWS_ACCESS_KEY_ID": root["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": root["SecretAccessKey"]}
+    listed = server.run(server.program, *shlex.split(summary["Search"])[1:], status=0, **keys)
     assert listed.count("secretsmanager:GetSecretValue") >= 40
 
 

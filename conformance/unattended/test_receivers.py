@@ -1,5 +1,6 @@
 """Real ntfy, Alertmanager and an SMTP server (aiosmtpd) on loopback show readable messages."""
 
+import base64
 import contextlib
 import dataclasses
 import email
@@ -40,7 +41,8 @@ REASON = "one\r\nBcc: eve@example.com\r\n.\r\nQUIT\r\ntwo"
 @dataclasses.dataclass
 class Mailbox:
     port: int
-    # The replies to RCPT and DATA.
+    # The replies to AUTH, if it is refused whatever the password, and to RCPT and DATA.
+    login_reply: str | None = None
     recipient_reply: str = "250 OK"
     data_reply: str = "250 OK"
     attempts: int = 0
@@ -79,9 +81,8 @@ def mail_server(folder: pathlib.Path, tls: str = "") -> Iterator[Mailbox]:
         def check(
             _server: object, _session: object, _envelope: object, _mechanism: str, login: LoginPassword
         ) -> AuthResult:
-            return AuthResult(
-                success=(login.login, login.password) == (b"kms@example.com", PASSWORD.encode()), handled=False
-            )
+            is_known = (login.login, login.password) == (b"kms@example.com", PASSWORD.encode())
+            return AuthResult(success=is_known and not mailbox.login_reply, handled=False, message=mailbox.login_reply)
 
         options = {"authenticator": check, "auth_required": True}
         # aiosmtpd knows only of the TLS that it has started itself.
@@ -161,8 +162,8 @@ def test_ntfy_shows_an_event_and_an_alarm(server: Node, tmp_path: pathlib.Path) 
         check_deletion(*shown("prod/db"))
 
 
-def alertmanager(folder: pathlib.Path) -> contextlib.AbstractContextManager[str]:
-    [port] = free_ports(1)
+def alertmanager(folder: pathlib.Path, port: int = 0) -> contextlib.AbstractContextManager[str]:
+    port = port or free_ports(1)[0]
     (folder / "alertmanager.yml").write_text("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n")
     options = ["--config.file=alertmanager.yml", "--storage.path=.", "--cluster.listen-address="]
     return program(port, folder, "prometheus-alertmanager", *options, f"--web.listen-address=127.0.0.1:{port}")
@@ -231,9 +232,7 @@ def test_a_node_resolves_its_own_alerts_and_those_of_its_site(tmp_path_factory: 
         def sealed() -> set[str]:
             return {labels["node"] for labels in open_alerts(url, "sealed").values()}
 
-        key = last.connect("kms").create_key()["KeyMetadata"]["Arn"]
-        last.connect("secretsmanager").create_secret(Name="db", SecretString="a", KmsKeyId=key)
-        last.connect("kms").schedule_key_deletion(KeyId=key)
+        key = schedule_deletion_of_needed_key(last)
         for node in site:
             node.reports(NEEDED)
         eventually(lambda: open_alerts(url, NEEDED))
@@ -256,6 +255,106 @@ def test_a_node_resolves_its_own_alerts_and_those_of_its_site(tmp_path_factory: 
         kms.cancel_key_deletion(KeyId=key)
         kms.enable_key(KeyId=key)
         eventually(lambda: not open_alerts(url, NEEDED))
+
+
+class Monitoring(contextlib.ExitStack):
+    """An Alertmanager that keeps its address when it restarts."""
+
+    def __init__(self, folder: pathlib.Path) -> None:
+        super().__init__()
+        self.folder, [self.port] = folder, free_ports(1)
+        self.url = f"http://127.0.0.1:{self.port}"
+
+    def restart(self) -> None:
+        self.close()
+        self.enter_context(alertmanager(self.folder, self.port))
+
+    def alerts(self) -> list[dict[str, Any]]:
+        return list(requests.get(f"{self.url}/api/v2/alerts", timeout=10).json())
+
+
+def schedule_deletion_of_needed_key(node: Node) -> str:
+    key = str(node.connect("kms").create_key()["KeyMetadata"]["Arn"])
+    node.connect("secretsmanager").create_secret(Name="db", SecretString="a", KmsKeyId=key)
+    node.connect("kms").schedule_key_deletion(KeyId=key)
+    return key
+
+
+def test_a_restarted_alertmanager_gets_the_open_alerts_again(server: Node, tmp_path: pathlib.Path) -> None:
+    with Monitoring(tmp_path) as monitoring:
+
+        def alerts() -> dict[str, object]:
+            named = ((alert["labels"]["alertname"], alert) for alert in monitoring.alerts())
+            return {name: (it["labels"], it["annotations"]["summary"]) for name, it in named if name in (NEEDED, NAME)}
+
+        monitoring.restart()
+        subscribe(server, f"{monitoring.url}/api/v2/alerts", 'template = "alertmanager"')
+        server.start()
+        schedule_deletion_of_needed_key(server)
+        raise_alarm(server)
+        eventually(lambda: len(alerts()) == 2)
+        before = alerts()
+        monitoring.restart()
+        eventually(lambda: alerts() == before)
+
+
+@pytest.mark.long
+def test_the_open_alerts_equal_the_open_conditions_through_restarts(tmp_path_factory: pytest.TempPathFactory) -> None:
+    folder = tmp_path_factory.mktemp("a")
+    with Monitoring(folder) as monitoring, Site(folder) as site:
+        monitoring.restart()
+        subscribe_site(site, monitoring.url)
+        site.etcd.start()
+        nodes = [site.begin(site.node("a"))]
+        for name in "bc":
+            nodes.append(site.node(name))
+            site.admit(nodes[-1])
+        standby = create_standby(site.single("standby"))
+        saved = standby.data / "notifications.json"
+        eventually(saved.exists)
+        second_site = json.loads(saved.read_text())["folder"]
+
+        def differences(expected: set[tuple[str, str]]) -> set[tuple[str, str]]:
+            """Compares pairs of a name and a server. The server of an alert of the whole cluster is empty."""
+            labels = (alert["labels"] for alert in monitoring.alerts())
+            alerts = {
+                (it["alertname"], "standby" if it["site"] == second_site else it.get("node", "")) for it in labels
+            }
+            held = {(found["name"], node.name) for node in site for found in node.status().get("conditions", [])}
+            missing = expected - held
+            held = {(name, "" if at != "standby" and (name, "") in alerts else at) for name, at in held}
+            return missing | (alerts ^ held)
+
+        def check(*expected: tuple[str, str]) -> None:
+            for _ in ("as it is", "after it has forgotten its alerts"):
+                try:
+                    eventually(lambda: not differences(set(expected)))
+                except AssertionError:
+                    pytest.fail(f"{differences(set(expected))} differ among {monitoring.alerts()}")
+                monitoring.restart()
+
+        key = schedule_deletion_of_needed_key(nodes[0])
+        restart_sealed(standby)
+        check((NEEDED, "a"), ("sealed", "standby"))
+        for node in nodes:
+            restart_sealed(node)
+            check(("sealed", node.name), ("sealed", "standby"))
+            unseal(node)
+            node.wait_until_ready()
+        # Conditions also end while Alertmanager is down.
+        monitoring.close()
+        unseal(standby)
+        kms = site.leader().connect("kms")
+        kms.cancel_key_deletion(KeyId=key)
+        kms.enable_key(KeyId=key)
+        restart_sealed(nodes[0])
+        for node in nodes[1:]:
+            node.ends(NEEDED)
+        monitoring.restart()
+        check(("sealed", "a"))
+        unseal(nodes[0])
+        nodes[0].wait_until_ready()
+        check()
 
 
 def test_alertmanager_shows_alerts_and_resolves_them(server: Node, tmp_path: pathlib.Path) -> None:
@@ -296,6 +395,28 @@ def test_mail_needs_trusted_tls_and_the_password(server: Node, scheme: str, tls:
         Authority(server.folder)
         assert "no trusted TLS" in server.command("webhook", "test", status=1)
         assert mailbox.attempts == 1
+
+
+def test_a_refused_login_shows_the_reason_and_a_temporary_one_is_retried(server: Node) -> None:
+    with mail_server(server.folder, "starttls") as mailbox:
+        url = f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}&user=kms%40example.com"
+        subscribe(server, url, 'ca = "ca.pem"\ntoken_file = "mail.password"')
+        sent = [base64.b64encode(text.encode()).decode() for text in (PASSWORD, f"\0kms@example.com\0{PASSWORD}")]
+        for reply, shown, blames_password in [
+            ("535 5.7.139 client authentication is disabled", "", True),
+            ("534 5.7.9 use an application password", "", False),
+            (f'500 "{sent[0]}" {sent[1][:-7]} {PASSWORD} is unknown', "500 [hidden] [hidden] [hidden] is", False),
+            ("454 4.7.0 the directory is down", "", False),
+        ]:
+            mailbox.login_reply = reply
+            printed = server.command("webhook", "test", status=1)
+            assert (shown or reply) in printed and ("token_file" in printed) == blames_password, printed
+            assert ("temporary failure" in printed) == reply.startswith("4")
+        server.start()
+        delete_secret(server)
+        eventually(lambda: "the directory is down" in server.log())
+        mailbox.login_reply = None
+        check_deletion(mailbox.wait_for("prod/db").get_content())
 
 
 def test_mail_never_falls_back_to_plain_text(server: Node) -> None:

@@ -12,6 +12,7 @@ from typing import Any
 import alarms
 import pytest
 from alarms import Post, Webhook, alarm, topic
+from console_server import allow, policy
 from deployment import eventually
 from etcd import Etcd
 from nodes import ACCOUNT, Node, Nodes
@@ -101,12 +102,17 @@ def lifetime(alert: dict[str, str]) -> datetime.timedelta:
 
 
 def check_resolution(webhook: Webhook, containing: str) -> None:
-    """The second message must end the alert that the first began."""
-    eventually(lambda: all(len(posts(webhook, name, containing)) >= 2 for name in ("pagerduty", "alertmanager")))
+    """The last message must end the alert that the first began."""
+
+    def alerts() -> list[Any]:
+        return [json.loads(post.body)[0] for post in posts(webhook, "alertmanager", containing)]
+
+    # Alertmanager also receives repetitions.
+    eventually(lambda: len(posts(webhook, "pagerduty", containing)) >= 2 and alerts() and not lifetime(alerts()[-1]))
     began, ended = (post.message for post in posts(webhook, "pagerduty", containing))
     assert (began["event_action"], ended["event_action"]) == ("trigger", "resolve")
     assert began["dedup_key"] == ended["dedup_key"]
-    [began], [ended] = (json.loads(post.body) for post in posts(webhook, "alertmanager", containing))
+    began, *_, ended = alerts()
     assert began["labels"]["site"] and began["labels"]["key"].startswith(began["labels"]["site"])
     assert began["labels"] == ended["labels"] and lifetime(began) > datetime.timedelta(days=1) > lifetime(ended)
 
@@ -141,6 +147,18 @@ def test_the_end_of_a_condition_resolves_its_alert(server: Node, webhook: Webhoo
     server.command("unseal", "--secret-file", "../secret")
     check_resolution(webhook, " sealed")
     assert all("sealed" in shown(name, posts(webhook, name, " sealed")[0]) for name in READY)
+    assert all("`strongroom status`" in posts(webhook, name, " sealed")[0].body for name in READY)
+
+
+def test_a_message_is_not_cut_inside_its_command(server: Node, webhook: Webhook) -> None:
+    configure(server, ready(webhook, "discord", 'events = ["resource_opened"]'))
+    server.start()
+    kms, own = server.connect("kms"), allow("kms:*", Principal={"AWS": ACCOUNT})
+    key = kms.create_key(Policy=policy(own | {"Sid": "a" * 2000}))["KeyMetadata"]["Arn"]
+    kms.put_key_policy(KeyId=key, Policy=policy(own, allow("kms:Decrypt", Principal="*")))
+    eventually(lambda: posts(webhook, "discord"))
+    text = shown("discord", posts(webhook, "discord")[0])
+    assert text.endswith(f"Resource: {key}\n...") and "To undo" not in text
 
 
 def test_the_guides_template_is_filled(server: Node, webhook: Webhook) -> None:
