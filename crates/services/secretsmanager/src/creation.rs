@@ -83,6 +83,7 @@ impl Operation for CreateSecret {
         }
         let mut draft = Draft::new(record);
         if let Some(value) = value {
+            super::vault_metadata::skip_numbers(call, &mut draft.record)?;
             draft.add_version(call, &version_id, value).await?;
             versions::attach(&mut draft.record, CURRENT, &version_id)?;
         }

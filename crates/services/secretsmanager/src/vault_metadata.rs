@@ -25,6 +25,11 @@ pub const CUSTOM_METADATA: &str = "CustomMetadata";
 /// The input member that makes [`Configure`] merge the custom metadata, where null removes a key.
 pub const IS_PATCH: &str = "IsPatch";
 
+/// The input member with which an import gives a new version the number that it has in Vault.
+const VERSION_NUMBER: &str = "VersionNumber";
+/// Leaves a billion numbers for later writes, which responses carry in an `i32`.
+const VERSION_NUMBER_MAX: u32 = 1_000_000_000;
+
 /// The limits of Vault: the number of keys, and the bytes of a key and of a value.
 const KEYS_MAX: usize = 64;
 const KEY_BYTES_MAX: usize = 128;
@@ -75,6 +80,24 @@ pub(super) fn begin(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Fa
         NEWEST.clone_into(&mut tag.value);
     }
     set_custom(call, record)
+}
+
+/// Skips the numbers before the one that the call asks for. They count as destroyed versions.
+pub(super) fn skip_numbers(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Failure> {
+    let asked: Option<u32> = match member(call, VERSION_NUMBER) {
+        None | Some(Json::Null) => return Ok(()),
+        Some(Json::Number(number)) => number.parse().ok(),
+        Some(_) => None,
+    };
+    let is_free = |number: &u32| *number > record.last_number && *number <= VERSION_NUMBER_MAX;
+    let number = asked.filter(is_free).ok_or_else(|| {
+        invalid_parameter(format!(
+            "{VERSION_NUMBER} must exceed the number of every earlier version, and be at most \
+             {VERSION_NUMBER_MAX}."
+        ))
+    })?;
+    record.last_number = number - 1;
+    Ok(())
 }
 
 fn set_custom(call: &Call<'_>, record: &mut SecretRecord) -> Result<(), Failure> {

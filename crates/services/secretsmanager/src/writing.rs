@@ -146,6 +146,7 @@ async fn put<O: Operation<Input = PutSecretValueRequest>>(
         if labels.is_empty() || is_first {
             labels.push(CURRENT);
         }
+        super::vault_metadata::skip_numbers(call, &mut draft.record)?;
         draft.add_version(call, &id, value).await?;
     }
     if labels.contains(&CURRENT) && labels.contains(&PREVIOUS) {
