@@ -201,8 +201,8 @@ pub enum Command {
     /// Print the commands that move an OpenBao or Vault here
     ///
     /// It prints a shell script for the mounts, login roles and policies, and lists what cannot move.
-    /// It only reads, with BAO_ADDR, BAO_TOKEN, BAO_CACERT and BAO_NAMESPACE, their equivalents with
-    /// VAULT_, or ~/.vault-token.
+    /// It changes nothing. It reads BAO_ADDR, BAO_TOKEN, BAO_CACERT and BAO_NAMESPACE, their
+    /// equivalents with VAULT_, or ~/.vault-token.
     #[command(after_help = help::examples(&["strongroom vault-plan > plan.sh"]))]
     VaultPlan(vault_plan::Arguments),
     /// Print a token for clients of Vault and OpenBao

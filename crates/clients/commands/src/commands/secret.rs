@@ -4,7 +4,7 @@ mod change_key;
 mod edit;
 mod editor;
 mod export;
-mod import;
+pub(super) mod import;
 mod put;
 mod versions;
 

@@ -1,5 +1,6 @@
-//! `strongroom vault-plan`: prints a script that moves an OpenBao or Vault here. It only reads the
-//! source, and calls no Strongroom.
+//! `strongroom vault-plan`: prints a script that moves an OpenBao or Vault here. It changes
+//! nothing in the source, and calls no Strongroom. The importers' own checks decide what can move, and
+//! the script examines the destination before its first change.
 //!
 //! INVARIANT: the script gives no role a permission that it lacks in the source. Whatever is in doubt is listed instead.
 //! If the credentials of a role have fewer limits here, the script stops until a person accepts that.
@@ -15,9 +16,10 @@ mod policies;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::shell::quoted;
 use crate::table::printable;
 use crate::vault::Client;
-use crate::{BoxError, json, output};
+use crate::{BoxError, json, output, platform};
 use policies::Policies;
 
 const HEAD: &str = "\
@@ -28,9 +30,8 @@ const HEAD: &str = "\
 set -e
 ";
 /// What no source can bring along.
-const ALWAYS_LEFT: [&str; 3] = [
+const ALWAYS_LEFT: [&str; 2] = [
     "tokens, secret IDs and leases; each client logs in again, for one hour at a time",
-    "the settings and deleted versions of secrets, which `secret import --dry-run` names",
     "child namespaces, audit devices and quotas, which were not examined",
 ];
 
@@ -44,6 +45,9 @@ pub struct Arguments {
 /// The result. Its comments and remarks may have any text of the source.
 #[derive(Default, Serialize)]
 struct Plan {
+    /// The steps that change nothing. They come first, so that the script does not stop half-way.
+    #[serde(skip)]
+    checks: Vec<Step>,
     steps: Vec<Step>,
     cannot_move: Vec<String>,
 }
@@ -56,6 +60,7 @@ struct Step {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    platform::forbid_dumps()?;
     let (mut client, mut plan) = (Client::from_environment()?, Plan::default());
     let engines = engines::read(&mut client, &mut plan)?;
     let mut policies = Policies::read(&mut client)?;
@@ -70,6 +75,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     }
     policies.list_unused(&mut plan);
     plan.cannot_move.extend(ALWAYS_LEFT.map(str::to_owned));
+    let mut commands = plan.steps.iter().flat_map(|step| &step.commands);
+    if commands.any(|command| command.starts_with("aws ")) {
+        plan.require(
+            "Some permissions are IAM policies, which the AWS CLI writes.",
+            "command -v aws > /dev/null",
+            "Install the AWS CLI.",
+        );
+    }
+    plan.steps.splice(..0, plan.checks.drain(..));
     match arguments.json {
         true => Ok(json::print(&serde_json::to_value(&plan)?)?),
         false => Ok(output::print(&plan.script())?),
@@ -80,6 +94,21 @@ impl Plan {
     /// Lists something that the script does not bring along.
     fn leave(&mut self, subject: &str, remark: impl std::fmt::Display) {
         self.cannot_move.push(format!("{subject}: {remark}"));
+    }
+
+    /// Stops the script with `message` before its first change, unless the command `test` succeeds.
+    fn require(&mut self, about: &str, test: &str, message: &str) {
+        let message = quoted(message);
+        self.checks.push(Step {
+            about: about.to_owned(),
+            commands: vec![format!("{test} || {{ echo {message} >&2; exit 1; }}")],
+        });
+    }
+
+    /// As [`Self::require`], until a person accepts a consequence by setting `variable`.
+    fn require_consent(&mut self, variable: &str, consequence: &str) {
+        let message = format!("{consequence} To accept that, set {variable} to accept.");
+        self.require(&message, &format!("[ \"${variable}\" = accept ]"), &message);
     }
 
     fn script(&self) -> String {

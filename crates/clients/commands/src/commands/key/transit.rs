@@ -163,28 +163,15 @@ fn refuse_losses(
     api_client: &mut ApiClient,
     Plan { key, missing }: &Plan,
 ) -> Result<(), BoxError> {
-    let is_symmetric = key.kind.spec == SYMMETRIC;
     let is_first = *missing > key.latest - key.oldest;
-    if is_symmetric && is_first && key.oldest > key.oldest_kept && !arguments.allow_gaps {
-        return Err(format!(
-            "the source exports no version below {}, and no later import could add them; lower \
-             its min_decryption_version, or pass --allow-gaps",
-            key.oldest
-        )
-        .into());
-    }
-    if arguments.drop_restrictions {
-        return Ok(());
-    }
-    if key.oldest_provable > key.oldest {
-        return Err(format!(
-            "its min_encryption_version does not move, so the versions below {} could sign or \
-             compute HMACs again; to accept that, pass --drop-restrictions",
-            key.oldest_provable
-        )
-        .into());
-    }
-    if !is_symmetric && standalone::moves_alias(api_client, key)? {
+    key.check_losses(
+        arguments.allow_gaps || !is_first,
+        arguments.drop_restrictions,
+    )?;
+    if !arguments.drop_restrictions
+        && key.kind.spec != SYMMETRIC
+        && standalone::moves_alias(api_client, key)?
+    {
         return Err(format!(
             "its new version would move {} to a new KMS key, to which no Deny, permission, grant \
              or key policy of the present one applies; pass --drop-restrictions, and repeat them \

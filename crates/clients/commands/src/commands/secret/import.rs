@@ -6,6 +6,7 @@ mod file;
 mod plan;
 mod restrictions;
 mod secrets_manager;
+pub(crate) mod survey;
 mod vault;
 
 use std::path::PathBuf;
@@ -20,7 +21,7 @@ use crate::secrets::{self, Secrets};
 use crate::table::printable;
 use crate::{BoxError, input, json, output};
 use batch::{Batch, Item};
-use plan::Plan;
+use plan::{Plan, check_gaps};
 
 const PROBLEMS_SHOWN_MAX: usize = 20;
 
@@ -180,14 +181,9 @@ fn unaccepted_loss(arguments: &Arguments, plan: &Plan<'_>) -> Option<String> {
             plan.dropped_restrictions.join("; ")
         ));
     }
-    let gaps = plan.avoidable_gaps();
-    (!gaps.is_empty() && !arguments.allow_gaps).then(|| {
-        format!(
-            "its versions {} are deleted, and no later import could add them; undelete them in \
-             the source, or pass --allow-gaps",
-            batch::ranges(&gaps)
-        )
-    })
+    check_gaps(&plan.avoidable_gaps())
+        .err()
+        .filter(|_| !arguments.allow_gaps)
 }
 
 fn report(arguments: &Arguments, plans: &[Plan<'_>]) -> Result<(), BoxError> {

@@ -32,8 +32,6 @@ const CREDENTIALS: [(&str, &str); 4] = [
     ("secret_id_num_uses", "the user's token has no such limit"),
     ("secret_id_ttl", "the user's token does not expire"),
 ];
-const WIDENING_CHECK: &str = "[ \"$WIDER_CREDENTIALS\" = accept ] || { echo 'Some credentials would \
-    have fewer limits than in the source; see WIDER_CREDENTIALS in this script.' >&2; exit 1; }";
 
 /// A role of the source that moves.
 pub(super) struct Role {
@@ -115,6 +113,7 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Bo
                     is_widened = true;
                 }
             }
+            require_free_name(kind, &name, &path, plan);
             roles.push(Role {
                 path,
                 possible_policies: clients.policies.clone(),
@@ -133,21 +132,37 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Bo
                     ": \"${{{variable}:?see the comment above this line}}\""
                 )],
             };
-            // The script must stop before it changes anything.
-            plan.steps.insert(unknown_issuers, step);
+            plan.checks.push(step);
             unknown_issuers += 1;
         }
     }
     if is_widened {
-        let step = Step {
-            about: "Some roles lose the limits of their secret IDs or audiences, as listed at the \
-                    end. To accept that, set WIDER_CREDENTIALS to accept."
-                .to_owned(),
-            commands: vec![WIDENING_CHECK.to_owned()],
-        };
-        plan.steps.insert(0, step);
+        plan.require_consent(
+            "WIDER_CREDENTIALS",
+            "Some secret IDs or audiences get fewer limits than in the source, as listed at the end \
+             of this script.",
+        );
     }
     Ok(roles)
+}
+
+/// A role of the source can have a name that is in use here, such as `admin`.
+fn require_free_name(kind: &str, name: &str, path: &str, plan: &mut Plan) {
+    let about = format!("The name of {path} must be free here.");
+    plan.require(
+        &about,
+        &format!("! strongroom access {kind}/{name} > /dev/null 2>&1"),
+        &format!("The {kind} {name} exists already; choose another name for it in this script."),
+    );
+    if kind == "user" {
+        plan.require(
+            &format!("The script writes the credentials of {name} to this folder."),
+            &format!("[ ! -e {name}.env ] && [ ! -e {name}.token ]"),
+            &format!(
+                "{name}.env or {name}.token exists already; run this script in another folder."
+            ),
+        );
+    }
 }
 
 /// Returns whether the role at `path` may admit a client that the source has disabled.

@@ -10,12 +10,20 @@ use strongroom_aws::transit::SYMMETRIC;
 
 use super::Plan;
 use super::acl::{Acl, Reach, Rule, Target};
-use super::engines::{Contents, Engine, is_valid_name};
+use super::engines::{Contents, Engine};
 use super::logins::Role;
 use crate::commands::key::transit::source::SourceKey;
+use crate::secrets::is_valid_name;
 use crate::shell::quoted;
 
-const POLICY_NAME_LENGTH_MAX: usize = 128;
+/// The number of resources that one `allow` takes.
+const RESOURCES_MAX: usize = 100;
+/// The characters that `allow` has for the resources of one user or role, beside its statements.
+const ALLOW_CHARACTERS_MAX: usize = 120_000;
+/// IAM's limits for all inline policies of a user, and of a role.
+const INLINE_CHARACTERS_MAX: [usize; 2] = [2_048, 10_240];
+/// The length of a key's ARN, or that of a secret's without its name, with room for any Region.
+const ARN_LENGTH_MAX: usize = 100;
 const HASHES: [&str; 4] = ["sha2-224", "sha2-256", "sha2-384", "sha2-512"];
 /// The paths that every token may use here.
 const FREE: [&str; 3] = [
@@ -53,6 +61,12 @@ struct Translation<'t> {
     role: &'t Role,
     acl: &'t Acl,
     commands: Vec<String>,
+    /// The characters that are left in the policy of `allow`.
+    allow_room: usize,
+    /// The characters that are left for other inline policies.
+    inline_room: usize,
+    /// Whether a permission was left out for lack of room.
+    is_full: bool,
     /// The source's paths that the commands cover, each with a capability. A folder ends with a slash.
     carried: BTreeSet<(String, &'static str)>,
 }
@@ -64,10 +78,18 @@ pub(super) fn translate(
     engines: &[Engine],
     plan: &mut Plan,
 ) -> Vec<String> {
+    let [of_users, of_roles] = INLINE_CHARACTERS_MAX;
     let mut translation = Translation {
         role,
         acl,
         commands: Vec::new(),
+        allow_room: ALLOW_CHARACTERS_MAX,
+        inline_room: if role.kind == "user" {
+            of_users
+        } else {
+            of_roles
+        },
+        is_full: false,
         carried: BTreeSet::new(),
     };
     for Engine { path, contents } in engines {
@@ -80,6 +102,10 @@ pub(super) fn translate(
             }
             Contents::Transit(keys) => keys.iter().for_each(|key| translation.add_key(path, key)),
         }
+    }
+    if translation.is_full {
+        let remark = "the permissions that exceed the size of its policies; give them through a group, a managed policy or a folder";
+        plan.leave(&role.path, remark);
     }
     for rule in &acl.0 {
         // The default policy is mostly about Vault's own machinery.
@@ -94,7 +120,7 @@ pub(super) fn translate(
 
 impl Translation<'_> {
     /// `segments` are those that version 2 puts before the name of a value and of its metadata.
-    fn add_secrets(&mut self, mount: &str, names: &BTreeSet<String>, segments: Option<[&str; 2]>) {
+    fn add_secrets(&mut self, mount: &str, names: &[String], segments: Option<[&str; 2]>) {
         let [values, metadata] = segments
             .unwrap_or_default()
             .map(|part| format!("{mount}{part}"));
@@ -104,17 +130,18 @@ impl Translation<'_> {
             .0
             .iter()
             .filter_map(|rule| rule.pattern().0.strip_prefix(&values));
-        let named =
-            named.filter(|name| is_valid_name(&format!("{mount}{name}")) && !name.contains('+'));
+        let named = named.filter(|name| !name.contains('+'));
         let candidates: BTreeSet<&str> = names
             .iter()
             .map(String::as_str)
             .chain(named)
             .chain([""])
+            .filter(|name| is_valid_name(&format!("{mount}{name}")))
             .collect();
-        for (level, needed) in [
-            ("--write", &["read", "create", "update"][..]),
-            ("--read", &["read"][..]),
+        // The policy of `allow` names a secret in up to three statements.
+        for (level, needed, statements) in [
+            ("--write", &["read", "create", "update"][..], 3),
+            ("--read", &["read"][..], 2),
         ] {
             let mut options = Vec::new();
             // A folder precedes its contents.
@@ -123,6 +150,7 @@ impl Translation<'_> {
                 if self.is_carried(&value, "read")
                     || !needed.iter().all(|it| self.acl.allows(target(&value), it))
                     || self.acl.denies(target(&about), "read")
+                    || !self.reserve(statements * (ARN_LENGTH_MAX + mount.len() + name.len()))
                 {
                     continue;
                 }
@@ -136,7 +164,7 @@ impl Translation<'_> {
                     .extend(needed.iter().chain(patch).map(|it| (value.clone(), *it)));
                 self.carried.insert((about, "read"));
             }
-            if !options.is_empty() {
+            for options in options.chunks(RESOURCES_MAX) {
                 self.allow(&format!("{} {level} --future", options.join(" ")));
             }
         }
@@ -177,15 +205,25 @@ impl Translation<'_> {
             (false, [DESCRIBE, "verify"]) => Some("--verify"),
             _ => None,
         };
-        let name = key.alias.replacen("alias", "transit", 1).replace('/', ".");
-        match level {
-            Some(level) => self.allow(&format!("--key {} {level}", key.alias)),
-            None if name.len() <= POLICY_NAME_LENGTH_MAX => {
-                self.put_policy(&name, &key.alias, &actions)
+        let is_given = match level {
+            Some(level) if self.reserve(ARN_LENGTH_MAX) => {
+                self.allow(&format!("--key {} {level}", key.alias));
+                true
             }
-            None => return,
+            Some(_) => false,
+            None => self.put_policy(&key.alias, &actions),
+        };
+        if is_given {
+            self.carried.extend(carried);
         }
-        self.carried.extend(carried);
+    }
+
+    /// Takes `length` characters of the policy of `allow`, and returns whether it has them.
+    fn reserve(&mut self, length: usize) -> bool {
+        let fits = length <= self.allow_room;
+        self.allow_room -= if fits { length } else { 0 };
+        self.is_full |= !fits;
+        fits
     }
 
     fn allow(&mut self, options: &str) {
@@ -194,16 +232,28 @@ impl Translation<'_> {
             .push(format!("strongroom allow {kind}/{name} {options}"));
     }
 
-    /// Gives exactly `actions`, where every level of `allow` would give more or less.
-    fn put_policy(&mut self, policy: &str, alias: &str, actions: &[&str]) {
+    /// Gives exactly `actions`, where every level of `allow` would give more or less. Returns whether
+    /// the policy fits.
+    fn put_policy(&mut self, alias: &str, actions: &[&str]) -> bool {
         let Role { kind, name, .. } = self.role;
         let statement = json!({"Effect": "Allow", "Action": actions, "Resource": "'\"$key\"'"});
         let document = json!({"Version": "2012-10-17", "Statement": statement});
         let document = document.to_string().replace('\\', "");
+        let Some(room) = self
+            .inline_room
+            .checked_sub(document.len() + ARN_LENGTH_MAX)
+        else {
+            self.is_full = true;
+            return false;
+        };
+        self.inline_room = room;
+        // The names of keys can be too long for a policy's, or differ only in case.
+        let policy = format!("transit-{}", self.commands.len());
         self.commands.extend([
             format!("key=$(aws kms describe-key --key-id {alias} --query KeyMetadata.Arn --output text)"),
             format!("aws iam put-{kind}-policy --{kind}-name {name} --policy-name {policy} --policy-document '{document}'"),
         ]);
+        true
     }
 
     /// Returns whether the commands cover `path`, or a folder above it.

@@ -62,8 +62,15 @@ impl Mount {
         self.client.list(&format!("{}/keys", self.path))
     }
 
+    /// Fails for a key that its first import would refuse without further options.
+    pub(crate) fn survey(&mut self, name: &str) -> Result<SourceKey, BoxError> {
+        let key = self.describe(name)?;
+        key.check_losses(false, false)?;
+        Ok(key)
+    }
+
     /// Fails for a key that cannot move.
-    pub(crate) fn describe(&mut self, name: &str) -> Result<SourceKey, BoxError> {
+    pub(super) fn describe(&mut self, name: &str) -> Result<SourceKey, BoxError> {
         let alias = alias(&self.path, name).ok_or("no alias can have this name")?;
         let key = self
             .client
@@ -80,6 +87,9 @@ impl Mount {
             number("min_decryption_version").max(1),
             number("latest_version"),
         );
+        if flag("soft_deleted") {
+            return Err("it is deleted; to import it, restore it in the source".into());
+        }
         if flag("convergent_encryption") {
             return Err("convergent keys are not supported".into());
         }
@@ -94,7 +104,7 @@ impl Mount {
                 format!("it is at version {latest}, but the most is {VERSIONS_MAX}").into(),
             );
         }
-        Ok(SourceKey {
+        let described = SourceKey {
             name: name.to_owned(),
             alias,
             // By this start, a server that cannot take the material yet refuses CreateKey.
@@ -108,7 +118,27 @@ impl Mount {
             oldest_provable: number("min_encryption_version").max(oldest),
             latest,
             rotates: number("auto_rotate_period") > 0,
-        })
+        };
+        if flag("imported_key") && kind.usage == "SIGN_VERIFY" {
+            self.require_private_keys(&described)?;
+        }
+        Ok(described)
+    }
+
+    /// The source imports public keys too, and describes them exactly as it does key pairs.
+    fn require_private_keys(&mut self, key: &SourceKey) -> Result<(), BoxError> {
+        for version in key.oldest_provable..=key.latest {
+            let body = json!({ "input": STANDARD.encode(PROBE) });
+            if let Err(error) = self.probe(key, version, ("sign", "signature"), body) {
+                let cause = error.to_string();
+                let cause = cause.lines().next().unwrap_or_default();
+                return Err(format!(
+                    "version {version} may be only a public key, because it does not sign: {cause}"
+                )
+                .into());
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn make_exportable(&mut self, key: &SourceKey) -> Result<(), BoxError> {
@@ -146,6 +176,31 @@ impl Mount {
 }
 
 impl SourceKey {
+    /// Fails if its import loses versions or a restriction, unless that is accepted.
+    pub(super) fn check_losses(
+        &self,
+        accepts_gaps: bool,
+        drops_restrictions: bool,
+    ) -> Result<(), BoxError> {
+        if self.kind.spec == SYMMETRIC && self.oldest > self.oldest_kept && !accepts_gaps {
+            return Err(format!(
+                "the source exports no version below {}, and no later import could add them; lower \
+                 its min_decryption_version, or pass --allow-gaps",
+                self.oldest
+            )
+            .into());
+        }
+        if self.oldest_provable > self.oldest && !drops_restrictions {
+            return Err(format!(
+                "its min_encryption_version does not move, so the versions below {} could sign or \
+                 compute HMACs again; to accept that, pass --drop-restrictions",
+                self.oldest_provable
+            )
+            .into());
+        }
+        Ok(())
+    }
+
     /// Returns its losses, and how KMS holds it.
     pub(super) fn notes(&self) -> Vec<String> {
         let mut notes = self.losses();

@@ -11,12 +11,17 @@ use crate::json::text;
 use crate::progress::Meter;
 use crate::secrets::Content;
 pub(super) use crate::secrets::{CURRENT, PREVIOUS};
+use crate::table::printable;
 
 /// Strongroom's limit for one secret.
 pub(super) const VERSIONS_MAX: usize = 1000;
 pub(super) const KEEP_VERSIONS_TAG: &str = "strongroom:keep-versions";
 /// The value of that tag with which a full secret drops its oldest version.
 pub(super) const NEWEST: &str = "newest";
+/// Strongroom's limit for the number of an imported version.
+pub(super) const NUMBER_MAX: usize = 1_000_000_000;
+/// Begins the ID of a version of Vault, which ends with its number.
+const NUMBERED_ID: &str = "vault-version-";
 const BYTES_MAX: usize = 1 << 30;
 
 pub(super) struct Batch<'a> {
@@ -38,7 +43,7 @@ pub(super) struct Item {
     pub(super) location: Option<(String, String)>,
     /// The oldest comes first.
     pub(super) versions: Vec<Version>,
-    /// Whether clients ask for versions by their position, as those of Vault do.
+    /// Whether clients ask for versions by their number, as those of Vault do.
     pub(super) is_numbered: bool,
     /// Whether the source drops old versions at least as early as a full secret here.
     pub(super) drops_oldest: bool,
@@ -64,7 +69,35 @@ pub(super) struct Version {
     pub(super) labels: Vec<String>,
 }
 
+impl Item {
+    /// Returns the bytes that it occupies in a batch.
+    pub(super) fn size(&self) -> usize {
+        let values = self
+            .versions
+            .iter()
+            .filter_map(|version| version.content.as_ref());
+        size_of::<Self>()
+            + size_of_val(self.versions.as_slice())
+            + values.map(|content| content.bytes().len()).sum::<usize>()
+    }
+
+    /// Returns the number of one of its versions, if clients ask for it by that.
+    pub(super) fn number_of(&self, version: &Version) -> Option<usize> {
+        number_in(version.id.as_deref()?).filter(|_| self.is_numbered)
+    }
+}
+
 impl Version {
+    /// Returns a version of Vault.
+    pub(super) fn numbered(number: usize, content: Option<Content>) -> Self {
+        Self {
+            // A VersionId has at least 32 characters.
+            id: Some(format!("{NUMBERED_ID}{number:018}")),
+            content,
+            labels: Vec::new(),
+        }
+    }
+
     /// Returns the versions of a secret without a history.
     pub(super) fn only(content: Content) -> Vec<Self> {
         vec![Self {
@@ -102,8 +135,14 @@ impl<'a> Batch<'a> {
         read: impl FnOnce(&mut Item) -> Result<(), BoxError>,
     ) -> Result<(), BoxError> {
         let origin = format!("{folder}{name}");
-        if self.arguments.exclude.contains(&origin) {
-            self.excluded.insert(origin);
+        // Messages show a name without its control characters.
+        let shown = printable(&origin);
+        let names = self.arguments.exclude.iter();
+        let mut names = names
+            .filter(|name| **name == origin || **name == shown)
+            .peekable();
+        if names.peek().is_some() {
+            self.excluded.extend(names.cloned());
             return Ok(());
         }
         let name = format!(
@@ -116,16 +155,8 @@ impl<'a> Batch<'a> {
             ..Item::default()
         };
         read(&mut item)?;
-        let values = item
-            .versions
-            .iter()
-            .filter_map(|version| version.content.as_ref());
-        self.bytes += size_of::<Item>()
-            + size_of_val(item.versions.as_slice())
-            + values.map(|content| content.bytes().len()).sum::<usize>();
-        if self.bytes > BYTES_MAX {
-            return Err("the secrets exceed 1 GiB; import one folder at a time".into());
-        }
+        self.bytes += item.size();
+        check_size(self.bytes)?;
         self.items.push(item);
         self.meter.advance(1);
         Ok(())
@@ -149,6 +180,19 @@ impl<'a> Batch<'a> {
         }
         Ok(self.items)
     }
+}
+
+/// Fails if one batch cannot hold items of this size.
+pub(super) fn check_size(bytes: usize) -> Result<(), &'static str> {
+    match bytes > BYTES_MAX {
+        true => Err("the secrets exceed 1 GiB; import one folder at a time"),
+        false => Ok(()),
+    }
+}
+
+/// Returns the number in the ID of a version that was imported from Vault.
+pub(super) fn number_in(id: &str) -> Option<usize> {
+    id.strip_prefix(NUMBERED_ID)?.parse().ok()
 }
 
 /// Writes ascending numbers in the form `1-3,7`.

@@ -4,7 +4,8 @@
 use serde_json::{Value, json};
 
 use super::batch::{
-    CURRENT, Item, KEEP_VERSIONS_TAG, NEWEST, PREVIOUS, VERSIONS_MAX, Version, is_limit,
+    CURRENT, Item, KEEP_VERSIONS_TAG, NEWEST, NUMBER_MAX, PREVIOUS, VERSIONS_MAX, Version,
+    is_limit, number_in, ranges,
 };
 use crate::BoxError;
 use crate::json::{items, text};
@@ -21,6 +22,7 @@ const LIMITED: &str = "its limit here would destroy imported versions; remove it
 const NO_ROOM: &str =
     "the secret has no room here for the new versions; pass --exclude, and copy its value by hand";
 const LABELLED_VERSION_LOST: &str = "a version that has a label in the source no longer exists here; pass --exclude, and set its value and labels by hand";
+const RENUMBERED: &str = "the server has not kept the numbers of its versions; upgrade the server, and delete the secret there without recovery";
 const DIVERGED: &str =
     "the secret exists here with other versions; pass --exclude, or another --prefix";
 
@@ -117,7 +119,10 @@ impl<'a> Plan<'a> {
         let Some((shared, missing)) = split_history(item, &stored) else {
             return Ok(Err(DIVERGED));
         };
-        let Some(readable) = compare_shared(target, item, shared, &stored)? else {
+        let pruned = stored.iter().filter_map(|stored| as_pruned(item, stored));
+        let pruned: Vec<Version> = pruned.collect();
+        let known: Vec<&Version> = pruned.iter().chain(shared).collect();
+        let Some(readable) = compare_shared(target, item, &known, &stored)? else {
             return Ok(Err(DIVERGED));
         };
         let leftovers = (!readable.is_empty()).then(|| {
@@ -143,9 +148,17 @@ impl<'a> Plan<'a> {
         let mut lost_labels = gaps.iter().flat_map(|version| &version.labels);
         // A version gets its labels after all writes, so a limit would not spare it.
         let is_limited = items(&described, "Tags").iter().any(is_limit);
-        let is_ahead = stored.last().map(id_of)
-            != shared.last().and_then(|version| version.id.as_deref())
-            || last_number(target, item)?.is_some_and(|last| last > shared.len() as u64);
+        let newest = known.last();
+        let number = newest.and_then(|version| item.number_of(version));
+        let (number, last) = (number.unwrap_or(0) as u64, last_number(target, item)?);
+        if last.is_some_and(|last| last < number) {
+            return Ok(Err(RENUMBERED));
+        }
+        let is_ahead = stored.last().map(id_of) != newest.and_then(|version| version.id.as_deref())
+            || last.is_some_and(|last| last > number);
+        // If both sides drop old versions, the writes displace only those that the source has pruned.
+        let has_room = stored.len() + missing.len() <= VERSIONS_MAX
+            || (item.is_numbered && drops_oldest(target, item)?);
         match (is_ahead, missing) {
             (true, []) => plan(Action::Skip, &[]),
             (true, _) => Ok(Err(DIVERGED)),
@@ -154,7 +167,7 @@ impl<'a> Plan<'a> {
             }
             (false, []) if next_label_move(item, &stored).is_none() => plan(Action::Keep, &[]),
             (false, _) if is_limited => Ok(Err(LIMITED)),
-            (false, _) if stored.len() + missing.len() > VERSIONS_MAX => Ok(Err(NO_ROOM)),
+            (false, _) if !has_room => Ok(Err(NO_ROOM)),
             (false, _) => plan(Action::Update, missing),
         }
     }
@@ -181,9 +194,11 @@ impl<'a> Plan<'a> {
 
     /// Returns the numbers that would get a placeholder although the source still has their values.
     pub(super) fn avoidable_gaps(&self) -> Vec<usize> {
-        let present = self.item.versions.len() - self.missing.len();
-        let numbers = self.item.recoverable.iter().copied();
-        numbers.filter(|number| *number > present).collect()
+        let missing = self.missing.iter();
+        let numbers = missing.filter_map(|version| self.item.number_of(version));
+        numbers
+            .filter(|number| self.item.recoverable.contains(number))
+            .collect()
     }
 
     /// Writes the missing versions, and fails unless the server then has what the source has.
@@ -203,18 +218,20 @@ impl<'a> Plan<'a> {
             )?;
         }
         for (index, version) in self.missing.iter().enumerate() {
+            let number = item.number_of(version);
             let (operation, input) = match (self.action, index) {
                 (Action::Create, 0) => (
                     "CreateSecret",
                     json!({
                         "KmsKeyId": key, "Description": item.description, "Tags": tags(item),
                         "DropOldestVersions": item.drops_oldest.then_some(true),
+                        "VersionNumber": number,
                     }),
                 ),
-                _ if version.is_current() => ("PutSecretValue", json!({})),
+                _ if version.is_current() => ("PutSecretValue", json!({ "VersionNumber": number })),
                 _ => (
                     "PutSecretValue",
-                    json!({ "VersionStages": [TEMPORARY_LABEL] }),
+                    json!({ "VersionStages": [TEMPORARY_LABEL], "VersionNumber": number }),
                 ),
             };
             let content = version.content.as_ref().unwrap_or(&placeholder);
@@ -232,6 +249,7 @@ impl<'a> Plan<'a> {
                 action: Action::Keep,
                 ..
             }) => Ok(()),
+            Err(RENUMBERED) => Err(format!("{}: {RENUMBERED}", item.name).into()),
             _ => Err(format!(
                 "{} differs from the source after the import; stop other writers",
                 item.name
@@ -263,12 +281,16 @@ impl<'a> Plan<'a> {
     }
 }
 
-fn check_limits(item: &Item) -> Result<(), &'static str> {
+/// Fails if no server can hold `item`.
+pub(super) fn check_limits(item: &Item) -> Result<(), &'static str> {
     if !is_valid_name(&item.name) {
         return Err(NAME_RULE);
     }
     if item.versions.len() > VERSIONS_MAX {
-        return Err("it has too many versions; pass --exclude or --current-only");
+        return Err("it has more than 1,000 versions; pass --exclude or --current-only");
+    }
+    if item.versions.last().and_then(|last| item.number_of(last)) > Some(NUMBER_MAX) {
+        return Err("its version number exceeds a billion; pass --exclude or --current-only");
     }
     let mut values = item
         .versions
@@ -279,6 +301,18 @@ fn check_limits(item: &Item) -> Result<(), &'static str> {
         1..=VALUE_BYTES_MAX => Ok(()),
         _ => Err("a secret holds at most 64 KiB; use `strongroom encrypt` for this value"),
     })
+}
+
+/// Fails if the import would leave out versions that the source can undelete.
+pub(super) fn check_gaps(numbers: &[usize]) -> Result<(), String> {
+    match numbers {
+        [] => Ok(()),
+        _ => Err(format!(
+            "its versions {} are deleted, and no later import could add them; undelete them in \
+             the source, or pass --allow-gaps",
+            ranges(numbers)
+        )),
+    }
 }
 
 /// Returns a warning if the source has deleted a secret that has a value here.
@@ -306,11 +340,11 @@ fn last_number(target: &mut Secrets, item: &Item) -> Result<Option<u64>, BoxErro
 fn compare_shared(
     target: &mut Secrets,
     item: &Item,
-    shared: &[Version],
+    shared: &[&Version],
     stored: &[Value],
 ) -> Result<Option<Vec<String>>, BoxError> {
     let mut readable = Vec::new();
-    for (number, version) in (1_usize..).zip(shared) {
+    for version in shared {
         if !is_among(version, stored) {
             continue;
         }
@@ -319,7 +353,7 @@ fn compare_shared(
             (Some(content), Some(found)) if found.matches(content) => {}
             (Some(_), _) => return Ok(None),
             (None, Some(found)) if found.text() != Some(PLACEHOLDER) => {
-                readable.push(number.to_string());
+                readable.extend(item.number_of(version).map(|number| number.to_string()));
             }
             (None, _) => {}
         }
@@ -339,7 +373,7 @@ fn split_history<'a>(item: &'a Item, stored: &[Value]) -> Option<(&'a [Version],
     }
     // Vault clients may have destroyed or pruned some of the stored ones.
     let mut rest = versions.as_slice();
-    for stored in stored {
+    for stored in stored.iter().filter(|it| as_pruned(item, it).is_none()) {
         if rest.is_empty() {
             break;
         }
@@ -349,6 +383,12 @@ fn split_history<'a>(item: &'a Item, stored: &[Value]) -> Option<(&'a [Version],
         rest = rest.get(index + 1..)?;
     }
     versions.split_at_checked(versions.len() - rest.len())
+}
+
+/// Returns a version of an earlier import, if it precedes all that the source still has.
+fn as_pruned(item: &Item, stored: &Value) -> Option<Version> {
+    let (number, oldest) = (number_in(id_of(stored))?, item.versions.first()?);
+    (number < item.number_of(oldest)?).then(|| Version::numbered(number, None))
 }
 
 fn is_among(version: &Version, stored: &[Value]) -> bool {

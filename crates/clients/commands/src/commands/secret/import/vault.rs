@@ -1,5 +1,5 @@
-//! Reads a KV mount of OpenBao or Vault. Strongroom numbers versions in the order of their creation,
-//! so every number up to the current one gets a version, even if its value is gone.
+//! Reads a KV mount of OpenBao or Vault. Each version that the source lists keeps its number, even if
+//! its value is gone.
 
 use serde_json::Value;
 
@@ -12,16 +12,22 @@ use crate::{BoxError, output};
 
 const DELETED: &str = "its current version is deleted; to import it, undelete it or roll it back";
 const SETTINGS_UNREAD: &str = "not imported: any settings, which the token cannot read";
-const VERSION_1: &str = "strongroom: warning: this mount is KV version 1, but the Vault port serves \
-    only version 2\n  change each client to read MOUNT/data/PATH; in a template of `bao agent`, \
-    .Data.FIELD must become .Data.data.FIELD, or it renders <no value>";
+const VERSION_1: &str = "KV version 1, but the Vault port serves only version 2; change each client \
+    to read MOUNT/data/PATH; in a template of `bao agent`, .Data.FIELD must become \
+    .Data.data.FIELD, or it renders <no value>";
+/// The maximum number of secrets and folders in one import.
+const NAMES_MAX: usize = 500_000;
 
-struct Mount {
+pub(super) struct Mount {
     client: Client,
     /// Ends with a slash.
     path: String,
     /// Whether it is KV version 2.
-    has_versions: bool,
+    pub(super) has_versions: bool,
+    /// Whether its own settings keep no more versions than fit here.
+    is_limited: bool,
+    /// What the import cannot bring along.
+    pub(super) note: Option<String>,
 }
 
 pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), BoxError> {
@@ -30,58 +36,17 @@ pub(super) fn read(batch: &mut Batch<'_>, path: &str) -> Result<(), BoxError> {
     let base = root
         .strip_prefix(&mount.path)
         .ok_or("start --from-vault with the mount, and set any namespace in BAO_NAMESPACE")?;
-    if !mount.has_versions {
-        output::note(VERSION_1);
+    if let Some(note) = &mount.note {
+        output::note(&printable(&format!(
+            "strongroom: warning: the mount {}: {note}",
+            mount.path
+        )));
     }
-    let mut is_mount_limited = false;
-    if mount.has_versions {
-        let config = mount.client.get_json(&format!("{}config", mount.path), "");
-        is_mount_limited = config.as_ref().is_ok_and(is_limited);
-        if let Some(note) = dropped_settings(config.ok().as_ref()) {
-            output::note(&printable(&format!(
-                "strongroom: warning: the mount {}: {note}",
-                mount.path
-            )));
-        }
-    }
-    let keeps_versions = batch.keeps_versions() && mount.has_versions;
-    let mut folders = vec![String::new()];
-    while let Some(folder) = folders.pop() {
-        for key in mount.list(&format!("{base}{folder}"))? {
-            let name = format!("{folder}{key}");
-            if key.ends_with('/') {
-                folders.push(name);
-                continue;
-            }
-            let path = format!("{base}{name}");
-            batch.add(&root, &name, |item| {
-                let route = mount.route("metadata", &path);
-                let metadata = mount
-                    .has_versions
-                    .then(|| mount.client.get_json(&route, ""));
-                let settings = metadata
-                    .as_ref()
-                    .and_then(|read| dropped_settings(read.as_ref().ok()));
-                item.drops_oldest =
-                    is_mount_limited && matches!(&metadata, Some(Ok(own)) if is_limited(own));
-                match metadata.filter(|_| keeps_versions) {
-                    Some(metadata) => mount.read_history(&path, &metadata?, item)?,
-                    None => {
-                        item.versions = mount
-                            .value(&path, "")?
-                            .map(Version::only)
-                            .unwrap_or_default();
-                    }
-                }
-                let notes: Vec<String> = item.note.take().into_iter().chain(settings).collect();
-                item.note = (!notes.is_empty()).then(|| notes.join("; "));
-                if item.versions.is_empty() {
-                    item.note = Some(DELETED.to_owned());
-                    item.is_deleted = true;
-                }
-                Ok(())
-            })?;
-        }
+    let keeps_versions = batch.keeps_versions();
+    for name in mount.walk(base)?.iter().filter(|name| !name.ends_with('/')) {
+        batch.add(&root, name, |item| {
+            mount.read(&format!("{base}{name}"), keeps_versions, item)
+        })?;
     }
     Ok(())
 }
@@ -117,22 +82,72 @@ fn dropped_settings(settings: Option<&Value>) -> Option<String> {
 }
 
 impl Mount {
-    fn open(path: &str) -> Result<Self, BoxError> {
+    pub(super) fn open(path: &str) -> Result<Self, BoxError> {
         let mut client = Client::from_environment()?;
         let mount = client.get_json(&format!("sys/internal/ui/mounts/{path}"), "")?;
         if !["kv", "generic"].contains(&text(&mount, "type")) {
             return Err(format!("{path} is not in a KV mount; see `bao secrets list`").into());
         }
+        let path = text(&mount, "path").to_owned();
+        let has_versions = text(member(&mount, "options"), "version") == "2";
+        let config = has_versions.then(|| client.get_json(&format!("{path}config"), "").ok());
         Ok(Self {
             client,
-            path: text(&mount, "path").to_owned(),
-            has_versions: text(member(&mount, "options"), "version") == "2",
+            path,
+            has_versions,
+            is_limited: matches!(&config, Some(Some(config)) if is_limited(config)),
+            note: match &config {
+                Some(config) => dropped_settings(config.as_ref()),
+                None => Some(VERSION_1.to_owned()),
+            },
         })
     }
 
-    fn list(&mut self, folder: &str) -> Result<Vec<String>, BoxError> {
-        let route = self.route("metadata", folder);
-        self.client.list(&route)
+    /// Returns the secrets and folders below `base`, relative to it. A folder ends with a slash.
+    pub(super) fn walk(&mut self, base: &str) -> Result<Vec<String>, BoxError> {
+        let (mut names, mut folders) = (Vec::new(), vec![String::new()]);
+        while let Some(folder) = folders.pop() {
+            let route = self.route("metadata", &format!("{base}{folder}"));
+            for key in self.client.list(&route)? {
+                let name = format!("{folder}{key}");
+                if key.ends_with('/') {
+                    folders.push(name.clone());
+                }
+                names.push(name);
+            }
+            if names.len() > NAMES_MAX {
+                let root = printable(&format!("{}{base}", self.path));
+                return Err(format!("{root} has more than {NAMES_MAX} secrets and folders").into());
+            }
+        }
+        Ok(names)
+    }
+
+    /// Fills in `item` from the secret at `path`.
+    pub(super) fn read(
+        &mut self,
+        path: &str,
+        keeps_versions: bool,
+        item: &mut Item,
+    ) -> Result<(), BoxError> {
+        let route = self.route("metadata", path);
+        let metadata = self.has_versions.then(|| self.client.get_json(&route, ""));
+        let settings = metadata
+            .as_ref()
+            .and_then(|read| dropped_settings(read.as_ref().ok()));
+        item.drops_oldest =
+            self.is_limited && matches!(&metadata, Some(Ok(own)) if is_limited(own));
+        match metadata.filter(|_| keeps_versions) {
+            Some(metadata) => self.read_history(path, &metadata?, item)?,
+            None => item.versions = self.value(path, "")?.map(Version::only).unwrap_or_default(),
+        }
+        let notes: Vec<String> = item.note.take().into_iter().chain(settings).collect();
+        item.note = (!notes.is_empty()).then(|| notes.join("; "));
+        if item.versions.is_empty() {
+            item.note = Some(DELETED.to_owned());
+            item.is_deleted = true;
+        }
+        Ok(())
     }
 
     fn value(&mut self, path: &str, query: &str) -> Result<Option<Content>, BoxError> {
@@ -154,27 +169,15 @@ impl Mount {
         metadata: &Value,
         item: &mut Item,
     ) -> Result<(), BoxError> {
-        let current = member(metadata, "current_version").as_u64().unwrap_or(0);
-        if current > VERSIONS_MAX as u64 {
-            return Err(printable(&format!(
-                "{} is at version {current}, but a secret has at most {VERSIONS_MAX}; \
-                 pass --exclude or --current-only",
-                item.origin
-            ))
-            .into());
-        }
-        for number in 1..=current {
-            let content = match member(metadata, "versions").get(number.to_string()) {
-                Some(_) => self.value(path, &format!("?version={number}"))?,
-                None => None,
-            };
-            // A VersionId has at least 32 characters.
-            let id = Some(format!("vault-version-{number:018}"));
-            item.versions.push(Version {
-                id,
-                content,
-                labels: Vec::new(),
-            });
+        let listed = member(metadata, "versions")
+            .as_object()
+            .into_iter()
+            .flatten();
+        let mut numbers: Vec<usize> = listed.filter_map(|(key, _)| key.parse().ok()).collect();
+        numbers.sort_unstable();
+        for &number in &numbers {
+            let content = self.value(path, &format!("?version={number}"))?;
+            item.versions.push(Version::numbered(number, content));
         }
         if item
             .versions
@@ -191,7 +194,7 @@ impl Mount {
         for (version, label) in readable.zip([CURRENT, PREVIOUS]) {
             version.labels.push(label.to_owned());
         }
-        let numbered = (1..).zip(&item.versions);
+        let numbered = numbers.into_iter().zip(&item.versions);
         let gone = numbered.filter(|(_, version)| version.content.is_none());
         let gone: Vec<usize> = gone.map(|(number, _)| number).collect();
         let is_recoverable = |number: &usize| {
