@@ -98,6 +98,7 @@ const ROWS: &[Row] = &[
     Row::asked("fairness", fairness::measure),
     Row::asked("overload", overload::measure),
     Row::asked("access", access::measure),
+    Row::asked("allow", notifications::measure_allow),
     Row::asked("audit-history", audit::history),
     Row::asked("client", client::measure),
     Row::asked("console-access", console::measure_access),

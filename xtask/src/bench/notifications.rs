@@ -19,6 +19,7 @@ use crate::server::{member, number};
 use crate::tools::install_for_notifications;
 
 const CONNECTIONS: u64 = 16;
+const PRINCIPALS: u64 = 10_000;
 const GROWTH_KIB_MAX: f64 = 8192.0;
 /// A summary waits up to a minute in memory, and another behind the single events.
 const BACKLOG_TIME_MAX: Duration = Duration::from_secs(240);
@@ -137,6 +138,19 @@ fn answer(mut connection: &TcpStream) -> io::Result<String> {
 fn measure_arrivals(lab: &Lab) -> Outcome<Vec<Finding>> {
     let folder = lab.folder().join("arrivals");
     let mut command = lab.script("nodes/notification_benchmark.py", &folder)?;
+    findings(&output(&mut command)?)
+}
+
+/// Runs `conformance/unattended/allow_benchmark.py`, which times `strongroom allow` and its message
+/// in a large account. With `--before`, it compares the command's time with that build.
+pub(crate) fn measure_allow(lab: &mut Lab) -> Outcome<Vec<Finding>> {
+    let folder = lab.folder().join("allow");
+    let mut command = lab.script("unattended/allow_benchmark.py", &folder)?;
+    command.arg(PRINCIPALS.to_string());
+    if lab.before.is_some() {
+        let earlier = std::path::absolute(lab.earlier_program()?);
+        command.arg(earlier.map_err(|error| error.to_string())?);
+    }
     findings(&output(&mut command)?)
 }
 
