@@ -155,7 +155,7 @@ def test_a_search_of_the_data_folder_finds_the_use_of_a_replica(tmp_path: Path, 
             assert [json.loads(line)["awsRegion"] for line in printed.splitlines()] == [AWAY]
 
 
-def test_access_to_a_secret_or_parameter_is_no_access_to_an_unrelated_key(me: Workstation) -> None:
+def test_the_reader_of_a_secret_or_parameter_has_access_only_to_its_key(me: Workstation) -> None:
     for alias in ("values", "idle"):
         me.run(f"key create --alias {alias}")
     me.client("secretsmanager").create_secret(Name="shop/db", SecretString="a", KmsKeyId="alias/values")
@@ -164,8 +164,13 @@ def test_access_to_a_secret_or_parameter_is_no_access_to_an_unrelated_key(me: Wo
     me.run("allow erin --key idle")
     me.run("allow dave --secret shop/db --parameter /shop/token --write")
     for alias, expected in [("idle", {"root", "user/erin"}), ("values", {"root"})]:
-        listed = {row["Principal"] for row in me.json(f"access --key {alias}")["Access"]}
+        listed = {row["Principal"] for row in me.json(f"access --key {alias}")["Access"] if not row.get("Indirect")}
         assert listed == set(reported(me, alias)) == expected
+    assert rows(me, "--key idle") == []
+    client(me, "secretsmanager").get_secret_value(SecretId="shop/db")
+    [row] = rows(me, "--key values")
+    assert (row["Actions"], row["Reason"]) == (["kms:Decrypt"], "by reading parameter /shop/token, secret shop/db")
+    assert row["Indirect"] and row["LastUse"]
     report = me.json("report")
     for [entry] in (report["secrets"], report["parameters"]):
         assert "user/dave" in [row["principal"].split(":")[-1] for row in entry["access"]]

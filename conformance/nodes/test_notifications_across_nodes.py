@@ -6,6 +6,7 @@ import alarms
 import nodes
 import pytest
 import troubles
+from console_server import allow, policy
 from subscriptions import accepted, table, wait_for
 
 NEEDED = "needed_key_pending_deletion"
@@ -32,8 +33,10 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
 
             webhook.status = 503
             kms.schedule_key_deletion(KeyId=other)
+            opened = kms.create_key(Policy=policy(allow("kms:*", Principal="*")))["KeyMetadata"]["Arn"]
             leader.kill()
             webhook.status = 200
+            wait_for(webhook, containing=opened, Name="resource_opened")
             wait_for(webhook, containing=other, Name="key_deletion_scheduled")
             lost = wait_for(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")
             assert lost["Server"] != leader.name
@@ -55,7 +58,7 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             assert [message["State"] for message in later] in allowed
             assert len(accepted(webhook, containing=f"node {leader.name}", Name="node_unreachable", State="began")) == 1
             assert len(accepted(webhook, containing=other, Name="key_deletion_scheduled")) == 1
-            assert len(accepted(webhook, Name="value_read")) == 1
+            assert len(accepted(webhook, Name="value_read")) == len(accepted(webhook, Name="resource_opened")) == 1
 
 
 def test_a_broken_backup_folder_and_a_sealed_restart_outlast_the_leader(folder: pathlib.Path) -> None:

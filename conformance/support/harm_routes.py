@@ -67,7 +67,7 @@ ROUTES: dict[str, dict[str, Routes]] = {
     },
     "ssm": {
         "destroyed": by("DeleteParameter", "DeleteParameters"),
-        "unusable": only("UnlabelParameterVersion", "a moved label is routine"),
+        "unusable": by("PutParameter", "UnlabelParameterVersion"),
         "reachable": BY_IAM,
     },
     "governance": {

@@ -39,7 +39,8 @@ class Site:
     undone: list[Json] = dataclasses.field(default_factory=list)
 
     def events(self) -> list[Json]:
-        return accepted(self.webhook, Type="Event")
+        """Omits the repetitions that a restart can cause."""
+        return list({message["Id"]: message for message in accepted(self.webhook, Type="Event")}.values())
 
     def causes(self, harm: str, text: str, change: Call, breaks: Call | None = None) -> Json:
         """Checks that `change` sends the next message. If it `breaks` a call, the undo must repair that."""
@@ -89,7 +90,9 @@ class Site:
     def check_silence(self) -> None:
         """Checks that no message has come, or waits, beyond those that `causes` has seen."""
         kms = self.server.connect("kms")
-        key = kms.create_key()["KeyMetadata"]["Arn"]
+        # Changes of access are judged in order, so the message of this one follows all others.
+        key = kms.create_key(Policy=policy(allow("kms:*", Principal="*")))["KeyMetadata"]["Arn"]
+        self.causes("reachable", key, lambda: None)
         self.causes("destroyed", key, lambda: kms.schedule_key_deletion(KeyId=key))
         assert self.events()[self.seen :] == []
 

@@ -93,7 +93,6 @@ def test_keys(site: Site) -> None:
     site.undo(site.causes("reachable", OTHER, lambda: kms.create_grant(**grant)))
     opening = policy(own, allow("kms:Decrypt", Principal={"AWS": OTHER}))
     site.undo(site.causes("reachable", OTHER, lambda: kms.put_key_policy(KeyId=key, Policy=opening)))
-    site.causes("unusable", f"kms:Decrypt for account {OTHER}", lambda: None)
     assert kms.list_grants(KeyId=key)["Grants"] == [] and OTHER not in kms.get_key_policy(KeyId=key)["Policy"]
     site.check_routes("kms")
 
@@ -112,21 +111,21 @@ def test_a_key_policy_is_judged_against_the_former_one(site: Site) -> None:
     def encrypt() -> None:
         app.encrypt(KeyId=key, Plaintext=VALUE)
 
-    save(management, use, allow("kms:Sign", Principal={"AWS": ACCOUNT}))()
-    site.causes("unusable", "Allow of kms:Sign", save(management, use))
-    site.causes("unusable", "Allow of kms:Encrypt", save(management), encrypt)
-    site.causes(
-        "unusable", "Deny of kms:Encrypt for arn:aws:iam::", save(management, use, use | {"Effect": "Deny"}), encrypt
-    )
+    # Nobody has used this permission.
+    save(management, use, allow("kms:Decrypt", Principal={"AWS": ACCOUNT}))()
+    save(management, use)()
+    loss = "user/app can no longer call kms:Encrypt"
+    site.causes("unusable", loss, save(management), encrypt)
+    site.causes("unusable", loss, save(management, use, use | {"Effect": "Deny"}), encrypt)
     site.causes("reachable", OTHER, save(management, use, outside))
     save(management, use, outside)()
-    site.causes("unusable", "kms:Encrypt", save(management, use, outside, deny("kms:Encrypt")), encrypt)
+    site.causes("unusable", loss, save(management, use, outside, deny("kms:Encrypt")), encrypt)
     site.causes("reachable", OTHER, lambda: None)
     grant = {"KeyId": key, "Name": "a", "GranteePrincipal": f"arn:aws:iam::{OTHER}:root", "Operations": ["Decrypt"]}
-    site.causes("reachable", "A grant", lambda: kms.create_grant(**grant))
+    site.causes("reachable", OTHER, lambda: kms.create_grant(**grant))
     kms.create_grant(**grant)
     stranger = allow("kms:Decrypt", Principal="*")
-    final = site.causes("unusable", "kms:*KeyPolicy", save(stranger, BypassPolicyLockoutSafetyCheck=True))
+    final = site.causes("unusable", loss, save(stranger, BypassPolicyLockoutSafetyCheck=True))
     assert "Undo" not in final and "to everybody" in final["Subject"]
     site.shell(final["NextStep"].split("`")[1])
 
@@ -143,13 +142,13 @@ def test_a_deny_for_the_user_of_a_key_is_reported(site: Site, means: str) -> Non
     locking = policy(own, deny("kms:*", Condition={"ArnEquals": {"aws:PrincipalArn": arn}}))
     site.causes(
         "unusable",
-        "Deny of kms:* for everybody under a condition.",
+        "days: user/app can no longer call kms:Encrypt on",
         lambda: kms.put_key_policy(KeyId=key, Policy=locking),
         lambda: app.encrypt(KeyId=key, Plaintext=VALUE),
     )
 
 
-def test_any_new_deny_is_reported_once(site: Site) -> None:
+def test_a_deny_is_reported_if_it_can_apply_to_a_recent_call(site: Site) -> None:
     kms, secrets = site.server.connect("kms"), site.server.connect("secretsmanager")
     key, own = kms.create_key()["KeyMetadata"]["Arn"], allow("kms:*", Principal={"AWS": ACCOUNT})
 
@@ -162,16 +161,15 @@ def test_any_new_deny_is_reported_once(site: Site) -> None:
         ("IpAddress", "aws:SourceIp", "127.0.0.0/8"),
     ]:
         locking = save(deny("kms:Encrypt", Condition={operator: {name: value}}))
-        site.causes("unusable", "Deny of kms:Encrypt", locking, lambda: kms.encrypt(KeyId=key, Plaintext=VALUE))
-    later = deny("kms:ReEncrypt*", Condition={"DateGreaterThan": {"aws:CurrentTime": "2097-01-01T00:00:00Z"}})
-    site.causes("unusable", "kms:ReEncrypt* for everybody under a condition", save(later))
+        site.causes("unusable", "call kms:Encrypt", locking, lambda: kms.encrypt(KeyId=key, Plaintext=VALUE))
+    later = deny("kms:*crypt", Condition={"DateGreaterThan": {"aws:CurrentTime": "2097-01-01T00:00:00Z"}})
+    site.causes("unusable", "must meet new conditions to call kms:Encrypt", save(later))
     # The same Deny, a narrower one and none take nothing away.
     save(later | {"Sid": "Renamed"})()
-    save(later | {"Action": "kms:ReEncryptTo"})()
+    save(later | {"Action": "kms:Encrypt"})()
     save()()
-    final = site.causes(
-        "unusable", "kms:PutKeyPolicy", save(deny("kms:PutKeyPolicy"), BypassPolicyLockoutSafetyCheck=True)
-    )
+    save(deny("kms:Decrypt"))()
+    final = site.causes("unusable", "kms:Encrypt", save(deny("kms:*"), BypassPolicyLockoutSafetyCheck=True))
     assert "Undo" not in final and "recover-key" in final["NextStep"]
 
     secrets.create_secret(Name="kept", SecretString=VALUE)
@@ -192,7 +190,7 @@ def test_a_condition_that_no_request_meets_is_reported(site: Site) -> None:
     def save(*statements: Json) -> harms.Call:
         return lambda: kms.put_key_policy(KeyId=key, Policy=policy(management, *statements))
 
-    site.causes("unusable", "Allow of kms:* ", save(use))
+    save(use)()
     for statements in [
         [use | {"Condition": {"StringEquals": {"kms:CallerAcount": ACCOUNT}}}],
         [use | {"Condition": {"StringEquals": {"kms:SigningAlgorithm": "ECDSA_SHA_256"}}}],
@@ -216,27 +214,25 @@ def test_only_an_outsider_who_gains_is_reported(site: Site) -> None:
 
     site.causes("reachable", f"to account {OTHER}.", save(to([OTHER], "kms:Describe*", "kms:Decrypt")))
     save(to([OTHER], "kms:Describe*", "kms:Decrypt"), to([colleague], "kms:Encrypt"))()
-    fewer = save(to([f"arn:aws:iam::{OTHER}:root", colleague], "kms:Decrypt"))
-    site.causes("unusable", "kms:Describe*", fewer)
+    save(to([f"arn:aws:iam::{OTHER}:root", colleague], "kms:Decrypt"))()
     shared = to([OTHER, third, colleague], "kms:Decrypt")
     site.causes("reachable", f"to account {third}.", save(shared))
-    secure = {"Bool": {"aws:SecureTransport": "true"}}
-    limited = save(to([OTHER], "kms:Decrypt", Condition=secure), to([third, colleague], "kms:Decrypt"))
-    site.causes("unusable", f"kms:Decrypt for account {OTHER}.", limited)
+    office = {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}
+    save(to([OTHER], "kms:Decrypt", Condition=office), to([third, colleague], "kms:Decrypt"))()
     site.causes("reachable", f"to account {OTHER}.", save(shared))
-    limit = to([third], "kms:*", Effect="Deny", Condition=secure)
-    site.causes("unusable", "new Deny", save(shared, limit, deny("kms:ScheduleKeyDeletion")))
+    limit = to([third], "kms:*", Effect="Deny", Condition=office)
+    save(shared, limit, deny("kms:ScheduleKeyDeletion"))()
     save(shared, limit)()
     site.causes("reachable", f"to account {third}.", save(shared))
     site.causes("reachable", f"to account {third}.", save(shared, to([third], "kms:Encrypt")))
 
-    site.causes("unusable", "lost or narrowed", save())
+    save()()
     grant = {"KeyId": key, "GranteePrincipal": f"arn:aws:iam::{OTHER}:root", "Operations": ["Decrypt"]}
-    site.causes("reachable", "A grant", lambda: kms.create_grant(**grant))
+    site.causes("reachable", f"to account {OTHER}.", lambda: kms.create_grant(**grant))
     for barred in (deny("kms:Decrypt"), to([OTHER], "kms:Decrypt", Effect="Deny")):
-        site.causes("unusable", "new Deny", save(barred))
+        save(barred)()
         site.causes("reachable", f"to account {OTHER}.", save())
-    site.causes("unusable", "new Deny", save(limit))
+    save(limit)()
     save()()
 
 
@@ -289,7 +285,10 @@ def replicate_outside(site: Site) -> None:
 
 def test_secrets_and_parameters(site: Site) -> None:
     secrets, ssm = site.server.connect("secretsmanager"), site.server.connect("ssm")
-    secrets.create_secret(Name="prod/db", SecretString=VALUE)
+    kms, own = site.server.connect("kms"), allow("kms:*", Principal={"AWS": ACCOUNT})
+    key = kms.create_key(Policy=policy(own, allow("kms:Decrypt", Principal="*")))["KeyMetadata"]["Arn"]
+    site.causes("reachable", "everybody", lambda: None)
+    secrets.create_secret(Name="prod/db", SecretString=VALUE, KmsKeyId=key)
     name = {"SecretId": "prod/db"}
 
     def read() -> None:
@@ -302,7 +301,6 @@ def test_secrets_and_parameters(site: Site) -> None:
         opening = policy(allow("secretsmanager:GetSecretValue", Principal=principal))
         secrets.put_resource_policy(**name, ResourcePolicy=opening)
         site.undo(site.causes("reachable", text, lambda: None))
-        site.causes("unusable", text, lambda: None)
         assert "ResourcePolicy" not in secrets.get_resource_policy(**name)
     reader = site.server.connect("secretsmanager", new_user(site, "reader"))
     named = allow("secretsmanager:GetSecretValue", Principal={"AWS": f"arn:aws:iam::{ACCOUNT}:user/reader"})
@@ -329,6 +327,11 @@ def test_secrets_and_parameters(site: Site) -> None:
     site.causes(
         "unusable", "live", lambda: ssm.unlabel_parameter_version(**label), lambda: ssm.get_parameter(Name="/a:live")
     )
+    app = site.server.connect("ssm", new_user(site, "app", "ssm:GetParameter"))
+    closed = kms.create_key()["KeyMetadata"]["Arn"]
+    app.get_parameter(Name="/b", WithDecryption=True)
+    moved = {"Name": "/b", "Value": VALUE, "Type": "SecureString", "KeyId": closed, "Overwrite": True}
+    site.causes("unusable", "user/app can no longer call ssm:GetParameter", lambda: ssm.put_parameter(**moved))
     site.causes("destroyed", "/a was deleted", lambda: ssm.delete_parameter(Name="/a"))
     ssm.delete_parameters(Names=["/a"])
     site.causes("destroyed", "/b, /c were deleted", lambda: ssm.delete_parameters(Names=["/a", "/b", "/c"]))
@@ -358,14 +361,10 @@ def test_identities(site: Site) -> None:
     iam.put_user_permissions_boundary(**user, PermissionsBoundary=READ_ONLY)
     site.causes("reachable", "bob now has a policy", lambda: iam.attach_user_policy(**user, PolicyArn=ADMINISTRATOR))
     iam.create_login_profile(**user, Password=PASSWORD + "A1!")
-    promotes("IAMReadOnlyAccess was removed", lambda: iam.delete_user_permissions_boundary(**user))
+    promotes("user bob can now", lambda: iam.delete_user_permissions_boundary(**user))
     fence = policy({"Effect": "Deny", "Action": "iam:*", "Resource": "*"})
     iam.put_user_policy(**user, PolicyName="fence", PolicyDocument=fence)
-    site.causes(
-        "reachable",
-        "replaced by AdministratorAccess",
-        lambda: iam.put_user_permissions_boundary(**user, PermissionsBoundary=ADMINISTRATOR),
-    )
+    iam.put_user_permissions_boundary(**user, PermissionsBoundary=ADMINISTRATOR)
     promotes("user bob can now", lambda: iam.delete_user_policy(**user, PolicyName="fence"))
 
     padded = {"PolicyName": "padded", "PolicyDocument": pad(policy(allow("*")))}

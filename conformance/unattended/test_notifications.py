@@ -146,9 +146,12 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     iam.create_user(UserName="bob")
     iam.put_user_policy(UserName="bob", PolicyName="keys", PolicyDocument=policy(allow("kms:*")))
 
+    shared_key = kms.create_key(Policy=policy(own, allow("kms:Decrypt", Principal={"AWS": OTHER})))["KeyMetadata"][
+        "Arn"
+    ]
     kms.create_grant(KeyId=key, GranteePrincipal=f"arn:aws:iam::{OTHER}:root", Operations=["Decrypt"])
     kms.put_key_policy(KeyId=key, Policy=policy(own, allow("kms:Encrypt", Principal="*")))
-    secrets.create_secret(Name="shared", SecretString="the value")
+    secrets.create_secret(Name="shared", SecretString="the value", KmsKeyId=shared_key)
     sharing = policy(allow("secretsmanager:GetSecretValue", Principal={"AWS": OTHER}))
     secrets.put_resource_policy(SecretId="shared", ResourcePolicy=sharing)
     kms.enable_key_rotation(KeyId=key)
@@ -172,8 +175,8 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     expected = [
         ("root_used", ACCOUNT),
         ("administrator_added", "user alice"),
-        ("resource_opened", f"A grant opens a resource to account {OTHER}"),
-        ("resource_opened", "to everybody."),
+        ("resource_opened", "CreateGrant"),
+        ("resource_opened", "everybody."),
         ("resource_opened", "secret:shared"),
         ("key_disabled", key),
         ("administrator_added", "group admins"),
@@ -187,6 +190,7 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
         ("trail_changed", "event selectors of the trail main"),
         ("trail_changed", "settings of the trail main"),
         ("reachable", "alice, who administers the account, has a new access key"),
+        ("resource_opened", "CreateKey"),
     ]
     found = [wait_for(webhook, containing=text, Name=name) for name, text in expected]
     assert [message for message in accepted(webhook, Type="Event") if message not in found] == []
@@ -520,7 +524,7 @@ def test_the_undo_of_a_policy_restores_the_former_one(server: Node, webhook: Web
     kms, iam, secrets = (server.connect(name) for name in ("kms", "iam", "secretsmanager"))
     bob = iam.create_user(UserName="bob")["User"]["Arn"]
     key = kms.create_key()["KeyMetadata"]["Arn"]
-    secrets.create_secret(Name="shared", SecretString="the value")
+    secrets.create_secret(Name="shared", SecretString="the value", KmsKeyId=key)
     s3.create_bucket(Bucket="files")
     awkward = {"StringNotEquals": {"aws:UserAgent": "it's `a` <b> $HOME"}}
 
@@ -550,6 +554,8 @@ def test_the_undo_of_a_policy_restores_the_former_one(server: Node, webhook: Web
         lambda: iam.get_role(RoleName="app")["Role"]["AssumeRolePolicyDocument"],
         "sts:AssumeRole",
     )
+    kms.create_grant(KeyId=key, GranteePrincipal=f"arn:aws:iam::{OTHER}:root", Operations=["Decrypt"])
+    wait_for(webhook, Name="resource_opened", Operations=["CreateGrant"])
     restores(
         lambda text: secrets.put_resource_policy(SecretId="shared", ResourcePolicy=text),
         lambda: json.loads(secrets.get_resource_policy(SecretId="shared")["ResourcePolicy"]),

@@ -1,0 +1,344 @@
+"""A change of access sends a message if and only if an outsider gains a call, or a recent caller loses one."""
+
+import collections
+import dataclasses
+import random
+import re
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+import harms
+import mock_issuer
+import pytest
+from alarms import Json
+from botocore.exceptions import ClientError
+from console_server import allow, deny, policy
+from deployment import eventually
+from harms import VALUE, Call, Site, new_user
+from nodes import ACCOUNT, Client, Credentials, credentials_in
+
+OTHER = "444455556666"
+OUTSIDER = f"account {OTHER}"
+APP, FRONT, BACK = "user/app", "role/front", "role/back"
+ENCRYPT, DECRYPT, READ = "kms:Encrypt", "kms:Decrypt", "secretsmanager:GetSecretValue"
+SECRET = "the secret db"
+KEYS = ["the key alias/a", "the key alias/b"]
+MOVING = "alias/current"
+MARKER = "marker"
+# A server summarizes more than ten similar messages in a minute, and one change sends up to two.
+SIMILAR_MAX = 8
+
+# A caller, an action and a resource, named as in messages.
+Use = tuple[str, str, str]
+
+
+def arn(name: str) -> str:
+    return f"arn:aws:iam::{ACCOUNT}:{name}"
+
+
+def succeeds(call: Call) -> bool:
+    try:
+        call()
+    except ClientError as error:
+        if "AccessDenied" not in error.response["Error"]["Code"]:
+            raise
+        return False
+    return True
+
+
+@dataclasses.dataclass
+class Access:
+    """The calls that have succeeded."""
+
+    uses: set[Use]
+    # Pairs of a caller and a role that it has assumed.
+    roles: set[tuple[str, str]]
+
+    def through_roles(self, caller: str) -> set[tuple[str, Use]]:
+        """Returns the uses that are open to `caller` as a role, each with the role that it assumes first."""
+        first = {(role, role) for one, role in self.roles if one == caller}
+        second = {(start, role) for start, _ in first for one, role in self.roles if one == start}
+        return {(start, use) for start, role in first | second for use in self.uses if use[0] == role}
+
+    def of_outsider(self) -> set[Use]:
+        direct = self.uses | {(caller, "sts:AssumeRole", role) for caller, role in self.roles}
+        return {use for use in direct if use[0] == OUTSIDER} | {use for _, use in self.through_roles(OUTSIDER)}
+
+    def opened_since(self, before: "Access") -> set[str]:
+        gained = self.of_outsider() - before.of_outsider()
+        # What a role allows its pods is routine, unless it admits more of them.
+        gained |= {use for role, use in self.through_roles("pod") if ("pod", role) not in before.roles}
+        return {resource for _, _, resource in gained}
+
+
+class World:
+    """An account with two keys, a secret, a user in a group, and two roles. Another account and a pod call it too."""
+
+    def __init__(self, site: Site, issuer: mock_issuer.Issuer) -> None:
+        self.site, self.issuer, connect = site, issuer, site.server.connect
+        self.iam, self.kms, self.secrets = (connect(name) for name in ("iam", "kms", "secretsmanager"))
+        self.keys = {label: self.kms.create_key()["KeyMetadata"]["Arn"] for label in KEYS}
+        for label, key in self.keys.items():
+            self.kms.create_alias(AliasName=label.split()[-1], TargetKeyId=key)
+        self.kms.create_alias(AliasName=MOVING, TargetKeyId=self.keys[KEYS[0]])
+        self.ciphertexts = {
+            key: self.kms.encrypt(KeyId=key, Plaintext=VALUE)["CiphertextBlob"] for key in self.keys.values()
+        }
+        self.secret = self.secrets.create_secret(Name="db", SecretString=VALUE, KmsKeyId=MOVING)["ARN"]
+
+        theirs = connect("iam", credentials_in(site.server.command("account", "create", "--id", OTHER)))
+        theirs.create_user(UserName="eve")
+        anything = policy(allow("kms:*", READ), allow("sts:AssumeRole", Resource=arn("role/*")))
+        theirs.put_user_policy(UserName="eve", PolicyName="anything", PolicyDocument=anything)
+        callers = {APP: new_user(site, "app"), OUTSIDER: theirs.create_access_key(UserName="eve")["AccessKey"]}
+        self.iam.create_group(GroupName="staff")
+        self.iam.add_user_to_group(GroupName="staff", UserName="app")
+        self.managed = self.iam.create_policy(PolicyName="work", PolicyDocument=policy(allow(READ)))["Policy"]["Arn"]
+        self.iam.attach_group_policy(GroupName="staff", PolicyArn=self.managed)
+        for role in (FRONT, BACK):
+            self.iam.create_role(RoleName=role.removeprefix("role/"), AssumeRolePolicyDocument=self.trust())
+            callers[role] = self.assume(connect("sts", callers[APP]), role)
+        self.iam.attach_role_policy(RoleName="back", PolicyArn=self.managed)
+        self.clients = {
+            caller: [connect(name, credentials) for name in ("kms", "secretsmanager", "sts")]
+            for caller, credentials in callers.items()
+        }
+        self.similar = collections.Counter[str]()
+        self.access = self.probe()
+
+    @staticmethod
+    def assume(sts: Client, role: str) -> Credentials:
+        return dict(sts.assume_role(RoleArn=arn(role), RoleSessionName="test")["Credentials"])
+
+    def trust(self, *principals: str, pods: str = "shop:web") -> str:
+        host = self.issuer.host
+        by_pods = {
+            "Effect": "Allow",
+            "Action": "sts:AssumeRoleWithWebIdentity",
+            "Principal": {"Federated": arn(f"oidc-provider/{host}")},
+            "Condition": {"StringLike": {f"{host}:sub": pods}},
+        }
+        by_name = {"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": [arn(APP), *principals]}}
+        return policy(by_name, by_pods)
+
+    def probe(self) -> Access:
+        """Makes every call, which also makes each successful caller a recent one."""
+        access, token = Access(set(), set()), self.issuer.token("first", {"sub": "shop:job"})
+        for caller, (kms, secrets, sts) in self.clients.items():
+            calls = {(caller, READ, SECRET): partial(secrets.get_secret_value, SecretId=self.secret)}
+            for label, key in self.keys.items():
+                calls[caller, ENCRYPT, label] = partial(kms.encrypt, KeyId=key, Plaintext=VALUE)
+                calls[caller, DECRYPT, label] = partial(kms.decrypt, CiphertextBlob=self.ciphertexts[key])
+            access.uses |= {use for use, call in calls.items() if succeeds(call)}
+            for role in {OUTSIDER: [FRONT, BACK], FRONT: [BACK]}.get(caller, []):
+                if succeeds(partial(self.assume, sts, role)):
+                    access.roles.add((caller, role))
+        for role in (FRONT, BACK):
+            if mock_issuer.assume(self.site.server.endpoint, arn(role), token) == "OK":
+                access.roles.add(("pod", role))
+        return access
+
+    def check(self, change: Call, named: str = "") -> Json | None:
+        """Compares the messages of a change, which may name a principal, with real calls. Returns the verdict."""
+        before, target, key = self.access, self.key_named(MOVING), self.key_of_secret()
+        change()
+        has_moved = self.key_of_secret() != key
+        if has_moved:
+            # The next version uses the new key. Earlier changes must be judged without that version.
+            self.wait_for_verdicts()
+            self.secrets.put_secret_value(SecretId="db", SecretString=VALUE)
+        self.access = self.probe()
+        opened = self.access.opened_since(before)
+        lost = {use for use in before.uses - self.access.uses if use[0] != named}
+        received = self.receive(bool(opened or lost) + (self.key_named(MOVING) != target) + has_moved)
+        messages = [message for message in received if MARKER not in message["Subject"]]
+        verdicts = [message for message in messages if "The change " in message["Subject"]]
+        text = "".join(message["Subject"] for message in verdicts)
+        assert opened_in(text) == opened and "could not" not in text, text
+        assert lost_in(text) < lost if "; and more" in text else lost_in(text) == lost, text
+        assert len({message["Undo"] for message in messages}) <= 1, messages
+        return verdicts[0] if verdicts else None
+
+    def key_named(self, name: str) -> str:
+        return str(self.kms.describe_key(KeyId=name)["KeyMetadata"]["Arn"])
+
+    def key_of_secret(self) -> str:
+        return self.key_named(self.secrets.describe_secret(SecretId="db")["KmsKeyId"])
+
+    def wait_for_verdicts(self) -> None:
+        """Sends one message, which follows those of all earlier changes."""
+        self.iam.create_role(RoleName=MARKER, AssumeRolePolicyDocument=self.trust(OTHER))
+        self.iam.delete_role(RoleName=MARKER)
+        eventually(lambda: any(MARKER in message["Subject"] for message in self.site.events()[self.site.seen :]))
+
+    def receive(self, count: int) -> list[Json]:
+        site = self.site
+        eventually(lambda: len(site.events()) >= site.seen + count)
+        messages = site.events()[site.seen :][:count]
+        site.seen += count
+        self.similar.update(message["Name"] for message in messages)
+        if max(self.similar.values(), default=0) >= SIMILAR_MAX:
+            site.server.stop()
+            site.server.start()
+            self.similar.clear()
+        return messages
+
+    def check_with_undo(self, change: Call, named: str = "") -> Json | None:
+        """Also runs the undo of the change's message, and that of the undo's own message or else the change again."""
+        before = self.access
+        verdict = self.check(change, named)
+        if verdict:
+            after = self.access
+            reverse = self.check(lambda: self.site.undo(verdict), named)
+            assert self.access == before, verdict
+            self.check((lambda: self.site.undo(reverse)) if reverse else change, named)
+            assert self.access == after, reverse
+        return verdict
+
+    def generate(self, chance: random.Random) -> tuple[Call, str]:
+        """Returns a change, and the principal that it names."""
+
+        def some(choices: list[str]) -> list[str]:
+            return chance.sample(choices, chance.randint(1, len(choices)))
+
+        def statements(actions: list[str], **more: Sequence[object]) -> list[Json]:
+            return [
+                chance.choice([allow, allow, allow, deny])(
+                    *some(actions), **{name: chance.choice(values) for name, values in more.items()}
+                )
+                for _ in range(chance.randint(1, 2))
+            ]
+
+        key, role = chance.choice(list(self.keys.values())), chance.choice([FRONT, BACK])
+        name, iam = role.removeprefix("role/"), self.iam
+        parties = [{"AWS": one} for one in (OTHER, arn(APP), arn(FRONT), arn(BACK))]
+        work = policy(*statements([ENCRYPT, DECRYPT, READ], Resource=["*", key, [key, self.secret]]))
+        inline = {"PolicyName": "work", "PolicyDocument": work}
+        own = allow("kms:*", Principal={"AWS": ACCOUNT})
+        of_key = policy(own, *statements([ENCRYPT, DECRYPT], Principal=parties))
+        of_secret = policy(*statements([READ], Principal=parties))
+        trusted = [one for one in (OTHER, arn(FRONT)) if one != arn(role) and chance.random() < 0.5]
+        trust = self.trust(*trusted, pods=chance.choice(["shop:web", "shop:*"]))
+        return chance.choice(
+            [
+                (partial(iam.put_role_policy, RoleName=name, **inline), role),
+                (partial(iam.put_user_policy, UserName="app", **inline), APP),
+                (partial(iam.put_group_policy, GroupName="staff", **inline), ""),
+                (partial(self.save_version, work), ""),
+                (partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust), role),
+                (partial(self.kms.put_key_policy, KeyId=key, Policy=of_key), ""),
+                (partial(self.kms.update_alias, AliasName=MOVING, TargetKeyId=key), ""),
+                (partial(self.secrets.put_resource_policy, SecretId="db", ResourcePolicy=of_secret), ""),
+                (partial(self.secrets.update_secret, SecretId="db", KmsKeyId=chance.choice([key, MOVING])), ""),
+            ]
+        )
+
+    def save_version(self, document: str) -> None:
+        for version in self.iam.list_policy_versions(PolicyArn=self.managed)["Versions"]:
+            if not version["IsDefaultVersion"]:
+                self.iam.delete_policy_version(PolicyArn=self.managed, VersionId=version["VersionId"])
+        self.iam.create_policy_version(PolicyArn=self.managed, PolicyDocument=document, SetAsDefault=True)
+
+
+def opened_in(text: str) -> set[str]:
+    sentences = re.findall(r"The change opens (.*?)\.(?: |$)", text)
+    parts = (part for sentence in sentences for part in sentence.split(", and "))
+    return {resource for part in parts for resource in part.partition(" to ")[0].split(", ")}
+
+
+def lost_in(text: str) -> set[Use]:
+    text = text.replace("will be unable to decrypt the next version of", f"can no longer call {READ} on")
+    return {
+        (caller, action, resource)
+        for callers, actions, resource in re.findall(r"[:;] ([^:;]*) can no longer call (.*?) on ([^;.]*)", text)
+        for caller in callers.split(", ")
+        for action in actions.split(", ")
+    }
+
+
+@pytest.fixture
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+    with mock_issuer.running() as issuer, harms.stopped(tmp_path_factory.mktemp("h")) as site:
+        site.server.nodes.more_configuration += issuer.table()
+        site.server.configure()
+        site.server.start()
+        yield World(site, issuer)
+        site.check_silence()
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 6))])
+def test_the_messages_of_generated_changes_match_real_calls(world: World, seed: int) -> None:
+    chance = random.Random(seed)
+    verdicts = [world.check_with_undo(*world.generate(chance)) for _ in range(20)]
+    text = "".join(verdict["Subject"] for verdict in verdicts if verdict)
+    assert opened_in(text) and lost_in(text) and None in verdicts
+
+
+def test_changes_that_work_through_another_document(world: World) -> None:
+    site, iam, front = world.site, world.iam, {"RoleName": "front"}
+
+    def subject(change: Call, named: str = "") -> str:
+        verdict = world.check_with_undo(change, named)
+        assert verdict
+        return str(verdict["Subject"])
+
+    def trust(*principals: str, pods: str = "shop:web") -> Call:
+        return lambda: iam.update_assume_role_policy(**front, PolicyDocument=world.trust(*principals, pods=pods))
+
+    assert f"opens {FRONT} to {OUTSIDER}." in subject(trust(OTHER))
+    shared = subject(lambda: site.shell("strongroom allow front --secret db"), FRONT)
+    assert f"opens {SECRET} to {OUTSIDER} through {FRONT}." in shared
+    assert f"to more callers of {world.issuer.host} through {FRONT}." in subject(trust(OTHER, pods="shop:*"))
+
+    only_root = allow("kms:*", Principal="*", Condition={"ArnEquals": {"aws:PrincipalArn": arn("root")}})
+    closed = world.kms.create_key(Policy=policy(only_root))["KeyMetadata"]["Arn"]
+    moved = subject(lambda: world.secrets.update_secret(SecretId="db", KmsKeyId=closed))
+    assert f"{FRONT} will be unable to decrypt the next version of {SECRET}" in moved
+
+
+def test_tags_and_aliases_that_conditions_test(world: World) -> None:
+    site, kms, key, ssm = world.site, world.kms, world.keys[KEYS[0]], world.site.server.connect("ssm")
+    ssm.put_parameter(Name="/token", Value=VALUE, Type="String")
+    tagged = {"StringEquals": {"aws:ResourceTag/shared": "a b=c"}}
+    aliased = {"ForAnyValue:StringEquals": {"kms:ResourceAliases": "alias/shared"}}
+    work = policy(allow(ENCRYPT, READ, "ssm:GetParameter", Condition=tagged), allow(DECRYPT, Condition=aliased))
+    world.iam.put_role_policy(RoleName="front", PolicyName="work", PolicyDocument=work)
+    world.check(lambda: world.iam.update_assume_role_policy(RoleName="front", PolicyDocument=world.trust(OTHER)))
+    tags = [{"Key": "shared", "Value": "a b=c"}]
+    assert world.check_with_undo(lambda: kms.tag_resource(KeyId=key, Tags=[{"TagKey": "shared", "TagValue": "a b=c"}]))
+    world.secrets.tag_resource(SecretId="db", Tags=tags)
+    # The role could not decrypt the secret until now.
+    aliasing = partial(kms.create_alias, AliasName="alias/shared", TargetKeyId=key)
+    assert opened_in(site.causes("reachable", OUTSIDER, aliasing)["Subject"]) == {KEYS[0], SECRET}
+    world.access = world.probe()
+    assert world.check_with_undo(lambda: world.secrets.untag_resource(SecretId="db", TagKeys=["shared"]))
+    parameter = {"ResourceType": "Parameter", "ResourceId": "/token"}
+    site.undo(site.causes("reachable", "parameter /token", lambda: ssm.add_tags_to_resource(**parameter, Tags=tags)))
+    assert ssm.list_tags_for_resource(**parameter)["TagList"] == []
+
+
+def test_each_change_is_judged_in_its_own_state_across_a_crash(world: World) -> None:
+    site, iam, front = world.site, world.iam, {"RoleName": "front"}
+    iam.put_role_policy(**front, PolicyName="work", PolicyDocument=policy(allow(ENCRYPT, Resource=world.keys[KEYS[0]])))
+    iam.update_assume_role_policy(**front, PolicyDocument=world.trust(OTHER))
+    iam.update_assume_role_policy(**front, PolicyDocument=world.trust())
+    iam.put_role_policy(**front, PolicyName="work", PolicyDocument=policy(allow(ENCRYPT)))
+    site.server.kill()
+    site.server.start()
+    assert opened_in(site.causes("reachable", OUTSIDER, lambda: None)["Subject"]) == {FRONT, KEYS[0]}
+
+
+def test_removing_a_person_with_a_boundary_is_routine(world: World) -> None:
+    new_user(world.site, "dave", "kms:*")
+    world.iam.put_user_permissions_boundary(UserName="dave", PermissionsBoundary=world.managed)
+    world.site.shell("strongroom user remove dave --yes")
+
+
+def test_a_change_beyond_the_limits_is_reported_as_unchecked(world: World) -> None:
+    def save(name: str) -> Call:
+        padded = policy(allow(ENCRYPT)).replace("{", "{" + " " * 80_000, 1)
+        return lambda: world.iam.put_role_policy(RoleName="front", PolicyName=name, PolicyDocument=padded)
+
+    save("a")()
+    save("b")()
+    world.site.causes("unusable", "to an outsider could not be checked, because its records are too large", save("c"))
