@@ -314,6 +314,18 @@ def test_removal_lists_reads_after_the_clock_was_set_back(tmp_path: Path, monkey
         assert re.findall(r"^secret +(\S+)", me.run("user remove dave --yes").decode(), re.MULTILINE) == ["shop/db"]
 
 
+def test_removal_lists_what_was_given_before_the_event_history(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = MovedClock(tmp_path)
+    monkeypatch.setenv("STRONGROOM", clock.program)
+    clock.set_ahead(0)
+    with dev_server.running(tmp_path) as endpoint:
+        me = Workstation(tmp_path, endpoint)
+        me.run("user add dave --administrator")
+        me.run("user add application", **settings(me))
+        clock.set_ahead(100 * 24 * 3600)
+        assert re.search(r"^access key \S+ +application", me.run("user remove dave --yes").decode(), re.MULTILINE)
+
+
 def test_deleting_a_user_through_iam_leaves_its_role_sessions(me: Workstation) -> None:
     iam, trust = me.client("iam"), {"Effect": "Allow", "Principal": {"AWS": "*"}, "Action": "sts:AssumeRole"}
     document = json.dumps({"Version": "2012-10-17", "Statement": trust})

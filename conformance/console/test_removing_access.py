@@ -5,12 +5,13 @@ import datetime
 import re
 import subprocess
 import time
+from urllib.parse import quote
 
 import pytest
 from clients import refused
 from console_page import Console
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
-from console_server import Account, allow, deny, policy
+from console_server import Account, Json, allow, deny, policy
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.hazmat.primitives.twofactor.totp import TOTP
@@ -102,10 +103,9 @@ def test_the_permissions_of_iam_are_enough_to_delete_a_user(console: Console, ac
     attach_everything(account.iam, "bob")
     console.sign_in(account.user("alice", allow("iam:*")), "users/bob")
     console.click("Delete user")
-    expect(console.dialog).to_contain_text("Key policies and grants that name it")
     list_keys()
     confirm(console, "Delete user", "bob")
-    expect(console.flash).to_have_text("Deleted bob.")
+    expect(console.flash).to_contain_text(re.compile("Deleted bob, and ended its sessions.*Review a removed user"))
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
     refused(list_keys, "UnrecognizedClientException")
     assert account.iam.list_virtual_mfa_devices()["VirtualMFADevices"] == []
@@ -119,7 +119,6 @@ def test_a_user_without_policies_is_deleted_without_actions_on_policies(
     account.user("bob")
     console.sign_in(account.user("alice", allow("*"), deny(action)), "users/bob")
     console.click("Delete user")
-    expect(console.dialog).to_contain_text("Key policies and grants that name it")
     confirm(console, "Delete user", "bob")
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
@@ -134,42 +133,17 @@ def test_an_mfa_device_that_outlives_its_user_is_reported(console: Console, acco
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
 
-def test_a_role_s_deletion_removes_only_what_it_listed_and_continues_after_a_failure(
-    console: Console, account: Account
-) -> None:
-    def forbid(*actions: str) -> None:
-        account.iam.put_role_policy(RoleName="admin", PolicyName="limit", PolicyDocument=policy(deny(*actions)))
-
-    account.role("batch", allow("kms:*"))
-    account.role("admin", allow("*"))
-    forbid("iam:DeleteRole", "iam:ListInstanceProfilesForRole")
-    console.sign_in(account.user("alice", allow("*")), "roles/admin")
-    console.click("Switch to this role", "Switch role")
-    expect(console.page.get_by_role("button", name="Account:")).to_contain_text("admin")
-    console.open("roles/batch")
-    console.click("Delete role")
-    confirm(console, "Delete role", "batch")
-    expect(console.alert).to_contain_text("iam:DeleteRole")
-    assert "PermissionsBoundary" not in account.iam.get_role(RoleName="batch")["Role"]
-
-    forbid("iam:DeleteRolePolicy")
-    console.click("Delete role")
-    expect(console.alert).to_contain_text("iam:DeleteRolePolicy")
-    expect(console.rows("Attachments")).to_contain_text(["Done", "iam:ListInstanceProfilesForRole is denied", "Delete"])
-
-    forbid("iam:PutRolePermissionsBoundary")
-    account.iam.attach_role_policy(RoleName="batch", PolicyArn=READ_ONLY)
-    console.click("Delete role")
-    expect(console.alert).to_contain_text("batch was not deleted")
-    console.click("Cancel")
-    expect(console.rows("Permissions policies")).to_contain_text(["ReadOnlyAccess"])
-    forbid("s3:*")
-    console.click("Delete role")
-    confirm(console, "Delete role", "batch")
-    refused(account.iam.get_role, "NoSuchEntity", RoleName="batch")
-    console.open("roles/admin")
-    console.click("Delete role")
-    expect(console.dialog).to_contain_text("You are signed in as this role")
+def test_the_last_administrator_keeps_the_mfa_device_that_they_need(console: Console, account: Account) -> None:
+    account.user("bob", allow("*", Condition={"Bool": {"aws:MultiFactorAuthPresent": "true"}}))
+    attach_everything(account.iam, "bob")
+    account.iam.delete_user_permissions_boundary(UserName="bob")
+    [device] = account.iam.list_mfa_devices(UserName="bob")["MFADevices"]
+    console.sign_in(account.user("desk", allow("iam:Get*", "iam:List*", "iam:*MFADevice")), "users/bob?tab=credentials")
+    console.click(f"Deactivate {device['SerialNumber']}", "Deactivate MFA device")
+    expect(console.alert).to_contain_text("the last administrator")
+    account.user("carol", allow("*"))
+    console.click("Deactivate MFA device")
+    assert account.iam.list_mfa_devices(UserName="bob")["MFADevices"] == []
 
 
 def test_sessions_are_revoked_whatever_the_clock_and_the_role_is_deleted(console: Console, account: Account) -> None:
@@ -194,44 +168,48 @@ def test_sessions_are_revoked_whatever_the_clock_and_the_role_is_deleted(console
     expect(console.value("Last used").locator("time")).to_be_visible()
 
     console.click("Delete role")
-    expect(console.rows("Attachments")).to_contain_text(["AWSDenyAll", "web", "inline"])
+    expect(console.rows("Attachments")).to_contain_text(["instance profile web", "inline policy inline"])
     confirm(console, "Delete role", "deploy")
     assert account.iam.list_roles()["Roles"] == []
     refused(new.list_keys, "UnrecognizedClientException")
 
 
 def test_no_step_of_a_role_s_deletion_gives_back_a_right(console: Console, account: Account) -> None:
-    def forbid(action: str) -> None:
-        account.iam.put_user_policy(UserName="alice", PolicyName="limit", PolicyDocument=policy(deny(action)))
+    def forbid(statement: Json) -> None:
+        account.iam.put_user_policy(UserName="alice", PolicyName="limit", PolicyDocument=policy(statement))
+
+    def new_session() -> Client:
+        session = account.client("sts", alice).assume_role(RoleArn=arn, RoleSessionName="job")
+        return account.client("kms", session["Credentials"])
 
     def check_denied() -> None:
         refused(kms.list_keys, "AccessDeniedException")
         refused(kms.describe_key, "AccessDeniedException", KeyId=key)
 
     alice, arn = account.user("alice", allow("*")), account.role("bob", allow("*"), deny("kms:*"))
-    session = account.client("sts", alice).assume_role(RoleArn=arn, RoleSessionName="job")
-    kms = account.client("kms", session["Credentials"])
+    kms = new_session()
     # These rights outlast every policy of the role.
     key = account.key("shared", Policy=policy(allow("kms:*", Principal="*")))
     account.kms.create_grant(KeyId=key, GranteePrincipal=arn, Operations=["DescribeKey"])
 
-    forbid("iam:PutRolePermissionsBoundary")
+    forbid(deny("iam:PutRolePermissionsBoundary"))
     console.sign_in(alice, "roles/bob")
     console.click("Delete role")
+    expect(console.alert).to_contain_text(re.compile("PermissionsBoundary.*Nothing was changed"))
+    check_denied()
+
+    # This applies only after the first step, so the last one fails.
+    forbid(deny("iam:DeleteRole", Condition={"Null": {"iam:PermissionsBoundary": "false"}}))
+    console.click("Retry")
     confirm(console, "Delete role", "bob")
-    expect(console.alert).to_contain_text("PermissionsBoundary")
-    check_denied()
-
-    # A policy that the dialog does not list makes the last step fail.
-    forbid("s3:*")
-    account.iam.attach_role_policy(RoleName="bob", PolicyArn=READ_ONLY)
-    console.click("Delete role")
-    expect(console.alert).to_contain_text("bob was not deleted")
+    expect(console.alert).to_contain_text("Done so far")
     assert account.iam.list_role_policies(RoleName="bob")["PolicyNames"] == []
+    refused(kms.list_keys, "UnrecognizedClientException")
+    kms = new_session()
     check_denied()
 
 
-@pytest.mark.parametrize("change", ["key", "group", "policy", "trust", "role"])
+@pytest.mark.parametrize("change", ["key", "group", "policy", "managed", "trust", "role"])
 def test_a_change_ends_the_sessions_that_derive_from_it(console: Console, account: Account, change: str) -> None:
     def assume(caller: dict[str, str], role: str) -> dict[str, str]:
         return dict(account.client("sts", caller).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"])
@@ -253,6 +231,12 @@ def test_a_change_ends_the_sessions_that_derive_from_it(console: Console, accoun
     elif change == "policy":
         console.sign_in(account.root, "groups/staff?tab=permissions")
         console.click("Delete sts", "Delete inline policy")
+    elif change == "managed":
+        arn = account.iam.create_policy(PolicyName="more", PolicyDocument=policy(allow("s3:*")))["Policy"]["Arn"]
+        account.iam.attach_group_policy(GroupName="staff", PolicyArn=arn)
+        console.sign_in(account.root, f"policies/{quote(arn, safe='')}/edit")
+        console.field("Policy document").fill(policy(deny("sts:*")))
+        console.click("Review changes", "Save changes")
     elif change == "trust":
         console.sign_in(account.root, "roles/first/trust")
         trust = {"Effect": "Allow", "Principal": {"Service": "ec2.amazonaws.com"}, "Action": "sts:AssumeRole"}

@@ -1,6 +1,7 @@
 """An operator checks a single server, and a cluster through each of its nodes."""
 
 import contextlib
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,7 +22,8 @@ from second_site import serving
 from standbys import create_standby
 
 # The parts that change from one second to the next.
-AGES = re.compile(r"just now|\d+ \w+ ago|[\d.,]+ s$", re.MULTILINE)
+AGES = re.compile(r"just now|\d+ \w+ ago")
+FIGURES = re.compile(r"\d+")
 
 
 @pytest.fixture
@@ -48,6 +50,23 @@ def status_text(console: Console) -> str:
     return AGES.sub("", console.main.inner_text())
 
 
+def summary(console: Console) -> list[str]:
+    """Returns the conditions and the nodes."""
+    console.open("status")
+    return [text for table in ("Conditions", "Nodes") for text in console.rows(table).all_inner_texts()]
+
+
+def shows_the_lines_of(node: Node, console: Console, table: str) -> bool:
+    """Compares them without their counts and times, which change between the two reads."""
+
+    def words(line: str) -> list[str]:
+        return FIGURES.sub("0", line.replace("`", "")).split()
+
+    console.open("status")
+    printed = re.split(r"^(?:health|CRITICAL|WARNING) ", node.command("status"), flags=re.MULTILINE)[0]
+    return list(map(words, console.rows(table).all_inner_texts())) == list(map(words, printed.splitlines()))
+
+
 @pytest.mark.long
 def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
     browser: Browser, site: Site, tmp_path: Path
@@ -71,24 +90,27 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
             expect(console.rows("Health conditions").filter(has_text="backup_target_unusable")).to_have_count(1)
             operator.navigate("Status")
             row = console.rows("Conditions").filter(has_text="backup_target_unusable")
-            expect(row).to_contain_text(f"Reported by node {broken.name}")
+            expect(row).to_contain_text(f"On node {broken.name}")
             expect(row.locator("td").last).not_to_be_empty()
             expect(console.rows("Nodes").filter(has_text="Serving")).to_have_count(3)
             expect(console.rows("Nodes").filter(has_text="Leader").locator("strong")).to_have_text([leader.name])
-            for label in ("Last backup", "Restorable up to"):
-                expect(console.value(label).locator("time").first).to_be_visible()
+            expect(console.rows(f"Node {leader.name}").filter(has_text="restorable")).to_contain_text("up to")
             console.page.screenshot(path=tmp_path / f"status-{way}.png", full_page=True)
         check_accessible(one)
         two.page.set_viewport_size({"width": 1360, "height": 900})
         # A condition can begin between the two reads.
-        eventually(lambda: status_text(one) == status_text(two))
+        eventually(lambda: summary(one) == summary(two))
+        eventually(lambda: all(shows_the_lines_of(node, two, f"Node {node.name}") for node in site))
 
         broken.kill()
         for node in (leader, other):
             node.reports("node_unreachable")
-        eventually(lambda: status_text(one) == status_text(two))
+        eventually(lambda: summary(one) == summary(two))
         expect(one.rows("Nodes").filter(has_text="Unreachable").locator("strong")).to_have_text([broken.name])
-        expect(one.rows("Conditions").filter(has_text="node_unreachable")).to_contain_text("node remove")
+        for finding in json.loads(leader.command("status", "--all", "--json"))["conditions"]:
+            if finding["name"] == "node_unreachable":
+                expect(one.rows("Conditions").filter(has_text=finding["next_step"].replace("`", ""))).to_be_visible()
+        expect(one.main).to_contain_text("node remove")
 
 
 @pytest.mark.long
@@ -123,7 +145,7 @@ def test_a_standby_shows_its_lag_or_why_that_is_unknown(browser: Browser, site: 
         def check_unknown(state: str, cause: str) -> None:
             console.open("status")
             expect(row).to_contain_text(state)
-            expect(console.value("Standby lag")).to_contain_text("Unknown")
+            expect(console.main).to_contain_text("Its details are unknown")
             expect(console.rows("Conditions").filter(has_text="standby_unknown")).to_contain_text(f"{address} {cause}")
 
         row = console.rows("Nodes").filter(has_text=address)
@@ -131,7 +153,7 @@ def test_a_standby_shows_its_lag_or_why_that_is_unknown(browser: Browser, site: 
         before = journal(standby)
         console.open("status")
         expect(row).to_contain_text("Following")
-        lag, after = float(console.value("Standby lag").inner_text().split(" s")[0]), journal(standby)
+        lag, after = float(console.rows(f"Standby {address}").inner_text().split()[1]), journal(standby)
         # The lag grows until the next file arrives.
         assert before["file"] != after["file"] or before["lag_seconds"] - 0.1 <= lag <= after["lag_seconds"] + 0.1
         assert "standby_" not in console.main.inner_text()
@@ -189,7 +211,7 @@ def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Brow
         expect(console.rows("Conditions").filter(has_text="ca_expiring")).to_have_count(1)
 
 
-def test_the_page_and_the_command_agree_on_what_exists_only_at_this_site(browser: Browser, site: Site) -> None:
+def test_the_page_shows_the_lines_of_the_command(browser: Browser, site: Site, tmp_path: Path) -> None:
     server = site.begin(add_console(site.single("a")))
     wait(server, lambda: "only here  every key" in server.command("status"))
     iam = server.connect("iam")
@@ -198,8 +220,10 @@ def test_the_page_and_the_command_agree_on_what_exists_only_at_this_site(browser
     iam.put_user_policy(UserName="erin", PolicyName="status", PolicyDocument=document)
     with console_of(browser, server) as console:
         console.sign_in(iam.create_access_key(UserName="erin")["AccessKey"], "status")
-        expect(console.value("Only at this site")).to_have_text("Every key, because the journal shares the data's disk")
-        expect(console.value("Journal lag")).to_contain_text("mode required")
+        # A backup or a checkpoint can add a line between the two reads.
+        eventually(lambda: shows_the_lines_of(server, console, "Server"))
+        expect(console.rows("Server").filter(has_text="only here")).to_contain_text("every key")
+        console.page.screenshot(path=tmp_path / "status.png", full_page=True)
         expect(console.main).to_contain_text("need strongroom:DescribeHealth")
         assert console.alert.count() == 0
         check_accessible(console)

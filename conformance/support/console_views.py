@@ -87,6 +87,7 @@ VIEWS = {
     "user": closed("users/alice", "Group auditors", "iam:GetUser"),
     "user-credentials": closed("users/alice?tab=credentials", "AKIA", "iam:GetUser"),
     "user-access": closed("users/alice?tab=access", "orders/*", "iam:GetUser"),
+    "left-behind": closed("users/dave/left-behind", "Values to rotate", "cloudtrail:LookupEvents"),
     "providers": closed("providers", "shop-clients", "iam:ListOpenIDConnectProviders"),
     "roles": closed("roles", f"Order service{MARKUP}", "iam:ListRoles"),
     "role": closed("roles/orders-api?tab=trust", "sts:AssumeRole", "iam:GetRole"),
