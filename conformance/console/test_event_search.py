@@ -283,7 +283,7 @@ def test_the_name_of_a_kmip_object_outlasts_pruning(tmp_path: pathlib.Path) -> N
     with console_server.running(tmp_path, f"--service={owner}.kmip.amazonaws.com={kmip_service.SOCKET}") as server:
         events = NamedEvents(account := Account(server, owner))
         client = kmip_service.Client.enroll(account.iam, server.data / kmip_service.SOCKET, "db")
-        key = client.create("Tablespace")
+        key = client.create("tablespace")
         client.call("Activate", UniqueIdentifier=key)
         account.iam.put_user_policy(UserName="db", PolicyName="no", PolicyDocument=policy(deny("kmip:Get")))
         period = prune(events)
