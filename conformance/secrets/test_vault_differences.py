@@ -7,12 +7,14 @@ import base64
 import dataclasses
 import itertools
 import random
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import openbao
 import pytest
+import requests
 import vault_port
 from dev_server import Client
 from pages import ROOT
@@ -271,3 +273,34 @@ def spring_vault(call: Transcript) -> None:
 @pytest.mark.parametrize("client", [external_secrets, spring_vault])
 def test_the_calls_of_a_client(bao: Client, ours: Client, client: Callable[[Transcript], None]) -> None:
     assert differences(client, ours, bao) == []
+
+
+def test_the_guide_names_every_call_that_is_not_served(bao: Client, ours: Client) -> None:
+    rows = re.findall(r"^\| 405 (?:in )?(\w+) \| (.*) \|$", (ROOT / PAGE).read_text(), re.MULTILINE)
+    named = {subject: set(re.findall(r"`(.*?)`", text)) for subject, text in rows}
+    found: dict[str, set[str]] = {subject: set() for subject in named}
+    token = {"X-Vault-Token": bao.token}
+    paths = requests.get(f"{bao.url}/v1/sys/internal/specs/openapi", headers=token, timeout=60).json()["paths"]
+    for template, methods in paths.items():
+        mount, _, rest = template.strip("/").partition("/")
+        path = re.sub(r"\{.*?\}", "1", template.replace("{plaintext}", "plaintext").replace("{source}", "all"))
+        # The policies get 400, with a remedy.
+        if template.startswith(("/sys/policy", "/sys/policies")):
+            continue
+        for method in sorted(methods.keys() & {"get", "post", "patch", "delete"}):
+            is_list = any(it["name"] == "list" and it.get("required") for it in methods[method].get("parameters", []))
+            status, errors = send(ours, f"{'LIST' if is_list else method.upper()} {path.strip('/')}")
+            is_served = not (status in {405, 412} and "unsupported operation" in errors[0])
+            call = re.sub(r"^keys/\{name\}/|/\{.*", "", rest)
+            if mount in {"transit", "kv", "secret"}:
+                found["transit" if mount == "transit" else "KV"] |= set() if is_served else {call}
+            elif mount in {"auth", "sys"}:
+                found[mount] |= {call} if is_served else set()
+            else:
+                assert not is_served, template
+                found["elsewhere"].add(mount)
+    assert found["transit"] == named["transit"] - {"keys/NAME"}
+    assert found["KV"] == named["KV"]
+    assert found["auth"] == named["auth"] - {"login"}
+    assert found["sys"] == {name.removesuffix("/PATH") for name in named["sys"]}
+    assert found["elsewhere"] <= named["elsewhere"]
