@@ -118,6 +118,7 @@ def test_a_repeated_import_continues_a_history_and_never_renumbers_it(
     openbao.mount(bao, "kv")
     for number in range(1, 13):
         put(bao, "kv", "a/b", number)
+    bao.secrets.kv.v2.destroy_secret_versions("a/b", [3], "kv")
     put(bao, "kv", "gone", 1)
     bao.secrets.kv.v2.delete_latest_version_of_secret("gone", "kv")
     put(bao, "kv", "odd name", 1)
@@ -132,16 +133,53 @@ def test_a_repeated_import_continues_a_history_and_never_renumbers_it(
     put(bao, "kv", "a/b", 13)
     assert actions(me, source)["kv/a/b"] == "changed"
     ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
-    assert [ours.read(f"kv/data/a/b?version={n}")["data"]["data"]["data"] for n in [3, 12, 13, 0]] == [3, 12, 13, 13]
+    assert [ours.read(f"kv/data/a/b?version={n}")["data"]["data"]["data"] for n in [4, 12, 13, 0]] == [4, 12, 13, 13]
     assert ours.read("kv/data/a/b?version=2") is None
     versions = ours.read("kv/metadata/a/b")["data"]["versions"]
-    assert [number for number, version in versions.items() if version["destroyed"]] == ["1", "2"]
+    assert [number for number, version in versions.items() if version["destroyed"]] == ["1", "2", "3"]
     put(ours, "kv", "a/b", "ours")
     assert actions(me, source)["kv/a/b"] == "skipped"
     put(bao, "kv", "a/b", "theirs")
     assert "other versions" in me.refused(f"secret import {source}")
     assert me.run("secret get kv/a/b --field data") == b"ours"
     assert actions(me, "--from-vault kv/a --prefix new --current-only") == {"new/b": "new"}
+
+
+@pytest.mark.long
+def test_a_path_keeps_its_version_numbers_however_high(
+    bao: Client, me: Workstation, shell: Shell, vault_port: str
+) -> None:
+    openbao.mount(bao, "high")
+    ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
+    written = 0
+    for last, action in [(12, "new"), (15, "changed"), (1030, "changed")]:
+        for number in range(written + 1, last + 1):
+            put(bao, "high", "a", number)
+        written = last
+        assert [actions(me, "--from-vault high")["high/a"] for _ in range(2)] == [action, "unchanged"]
+        for number in [last - 9, last]:
+            assert ours.read(f"high/data/a?version={number}")["data"]["data"] == {"data": number}
+        if last == 12:
+            openbao.mount(bao, "back")
+            shell.run(block(PAGE, "returned/data").replace("mariadb/1", "high/a").replace("returned", "back"))
+            assert bao.read("back/data/1?version=3")["data"]["data"] == {"data": 3}
+    assert ours.read("high/data/a?version=1020") is None
+    assert "bao kv destroy -versions=3,4,5," in me.json("secret import --from-vault high")["secrets"][0]["note"]
+    assert actions(me, "--from-vault high --prefix anew") == {"anew/a": "new"}
+    assert len(me.json("secret versions anew/a")) == 10
+    assert ours.secrets.kv.v2.create_or_update_secret("a", {}, 1030, "anew")["data"]["version"] == 1031
+
+
+@pytest.mark.parametrize("number", [1, 0, -1, 2.5, "2", 10**9 + 1])
+def test_a_version_gets_no_number_that_is_used_or_invalid(me: Workstation, number: object) -> None:
+    def add_number(params: dict[str, bytes], **_: object) -> None:
+        params["body"] = json.dumps(json.loads(params["body"]) | {"VersionNumber": number}).encode()
+
+    secrets = me.client("secretsmanager")
+    secrets.create_secret(Name="a", SecretString="first")
+    secrets.meta.events.register("before-call.*.PutSecretValue", add_number)
+    with pytest.raises(secrets.exceptions.InvalidParameterException, match="VersionNumber"):
+        secrets.put_secret_value(SecretId="a", SecretString="second")
 
 
 def test_an_import_lists_what_it_leaves_behind(bao: Client, me: Workstation, vault_port: str) -> None:

@@ -99,8 +99,11 @@ def test_three_versions_of_each_key_work_after_the_source_has_stopped(port: Port
     for path, body, expected in requests:
         assert post(ours, path, **body) == expected, path
     for version in [1, 2, 3]:
-        file = me.write(f"{version}.yaml", (me.folder / f"{version}.yaml").read_text().replace(bao.url, port.url))
-        assert sops(ours, me.folder, "decrypt", file.name) == "password: hunter2\n"
+        switch = block(PAGE, "vault_address").replace("app.yaml", f"{version}.yaml")
+        settings = vault_port.variables(ours) | {"OLD": bao.url, "NEW": port.url, "SOPS_DISABLE_VERSION_CHECK": "1"}
+        with pytest.raises(AssertionError, match=bao.url):
+            shell.run(f"sops decrypt {version}.yaml", **settings, VAULT_MAX_RETRIES="0")
+        assert shell.run(switch, **settings) == "password: hunter2\n"
     _, old, _ = requests[0]
     assert send(ours, "POST transit/decrypt/orders", old | {"associated_data": ""})[0] == 400
     assert post(ours, "keys/rsa/rotate")["latest_version"] == 4

@@ -3,6 +3,7 @@
 import base64
 import json
 import random
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -138,16 +139,21 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
         ]:
             assert words in left, left
         assert "role/web:" not in left
+        issuers = dict.fromkeys(["ISSUER_1", "ISSUER_2"], identity_provider.ISSUER)
         with pytest.raises(AssertionError, match="fewer limits than in the source"):
-            shell.run(block(PAGE, "vault-plan"))
+            shell.run(block(PAGE, "vault-plan"), **issuers)
         shell.environment["WIDER_CREDENTIALS"] = "accept"
         with pytest.raises(AssertionError, match="ISSUER_1"):
             shell.run(block(PAGE, "vault-plan"))
+        bao.write("auth/approle/role/admin")
+        with pytest.raises(AssertionError, match="The user admin exists already"):
+            shell.run(block(PAGE, "vault-plan"), **issuers)
+        bao.delete("auth/approle/role/admin")
         assert port.server.client("secretsmanager").list_secrets()["SecretList"] == []
-        shell.run(block(PAGE, "vault-plan"), ISSUER_1=identity_provider.ISSUER, ISSUER_2=identity_provider.ISSUER)
+        shell.run(block(PAGE, "vault-plan"), **issuers)
         assert {file.stem for file in me.folder.glob("*.token")} == POLICIES.keys() - SUBJECTS.keys()
         with pytest.raises(AssertionError, match="may exist already"):
-            shell.run(block(PAGE, "vault-plan"), ISSUER_1=identity_provider.ISSUER, ISSUER_2=identity_provider.ISSUER)
+            shell.run(block(PAGE, "vault-plan"), **issuers)
         for name in POLICIES:
             ours = port.client("")
             if name in SUBJECTS:
@@ -181,3 +187,99 @@ def test_random_policies_move_no_wider(bao: Client, tmp_path: Path, seed: int) -
             assert found <= expected, bao.sys.read_acl_policy(name)["data"]["policy"]
             moved += len(found)
     assert moved > len(names)
+
+
+def seed_secrets(bao: Client, dice: random.Random) -> dict[str, bool]:
+    """Returns whether each path must move."""
+    kv, expected = bao.secrets.kv.v2, {}
+
+    def add(name: str, *, moves: bool, count: int = 0, value: str = "") -> str:
+        name = dice.choice(["", "shop/", "shop/eu/"]) + name
+        for number in range(count or dice.randint(3, 13)):
+            bao.write_data(f"kv/data/{name}", data={"data": {"n": number, "value": value}})
+        expected[f"kv/{name}"] = moves
+        return name
+
+    for name in ["a=b+c@d", "-dash", "like-an-arn-AbCdEf", "two..dots"]:
+        add(name, moves=True)
+    for name in [" spaces ", "café", "$HOME", "'quoted'", "star*", "long/" * 105 + "name"]:
+        add(name, moves=False, count=1)
+    add("busy", moves=True, count=dice.randint(1001, 1020))
+    kv.create_or_update_secret(add("was-large", moves=False, count=1, value="x" * 70_000), {}, mount_point="kv")
+    kv.destroy_secret_versions(add("destroyed", moves=True, count=3), [dice.randint(1, 2)], "kv")
+    kv.delete_secret_versions(add("hidden", moves=False, count=3), [dice.randint(1, 2)], "kv")
+    kv.delete_latest_version_of_secret(add("deleted", moves=False), "kv")
+    kv.update_metadata(add("guarded", moves=True), cas_required=True, mount_point="kv")
+    kv.update_metadata("only-metadata", mount_point="kv")
+    for mount in ["refused", "empty", "team/kv", "aws"]:
+        openbao.mount(bao, mount)
+    for path in ["refused/data/a b", "team/kv/data/a", "aws/data/a"]:
+        bao.write_data(path, data={"data": {"n": 1}})
+    bao.write("old/large", value="x" * 70_000)
+    others = ["kv/only-metadata", "refused/a b", "old/large"]
+    return expected | dict.fromkeys(others, False) | {"aws/a": True}
+
+
+def seed_keys(bao: Client, dice: random.Random) -> dict[str, bool]:
+    """Returns whether each key must move."""
+    expected = {}
+    for name, kinds, settings, moves in [
+        ("locked", ["aes256-gcm96", "chacha20-poly1305"], {}, True),
+        ("with.dot", ["ed25519", "ecdsa-p384"], {"min_decryption_version": 2}, True),
+        ("retired", ["aes256-gcm96"], {"min_decryption_version": dice.randint(2, 3)}, False),
+        ("restricted", ["aes256-gcm96", "ed25519"], {"min_encryption_version": 3}, False),
+        ("foreign", ["aes128-gcm96", "xchacha20-poly1305"], {}, False),
+        ("deleted", ["aes256-gcm96", "ecdsa-p256"], {}, False),
+    ]:
+        bao.write(f"transit/keys/{name}", type=dice.choice(kinds))
+        for _ in range(2):
+            bao.write(f"transit/keys/{name}/rotate")
+        bao.write_data(f"transit/keys/{name}/config", data=settings)
+        expected[f"transit/keys/{name}"] = moves
+    bao.delete("transit/keys/deleted/soft-delete")
+    public = subprocess.check_output(
+        "openssl ecparam -name prime256v1 -genkey -noout | openssl pkey -pubout", shell=True, text=True
+    )
+    bao.write("transit/keys/public/import", type="ecdsa-p256", public_key=public)
+    bao.sys.enable_secrets_engine("transit", "aws.keys")
+    bao.write("aws.keys/keys/a")
+    return expected | dict.fromkeys(["transit/keys/public", "transit/keys/lookup", "aws.keys/keys/a"], False)
+
+
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.long)])
+def test_odd_content_moves_or_is_listed(bao: Client, tmp_path: Path, seed: int) -> None:
+    dice = random.Random(seed)
+    secrets, keys = seed_secrets(bao, dice), seed_keys(bao, dice)
+    # One `allow` takes 100 names, and the inline policies of a user hold about ten keys.
+    future, ciphers = [f"kv/data/future/{number}" for number in range(101)], [f"k{number}" for number in range(11)]
+    for name in ciphers:
+        bao.write(f"transit/keys/{name}")
+    rules = dict.fromkeys(future, READ) | {"+/data/shop/*": WRITE}
+    add_policy(bao, "many", rules | {"transit/encrypt/k*": ["update"], "transit/rewrap/k*": ["update"]})
+    bao.write("auth/approle/role/many", token_policies="many")
+    with vault_port.running(tmp_path) as port:
+        me = Workstation(tmp_path, port.endpoint)
+        shell = shell_of(me, bao)
+        with pytest.raises(AssertionError, match="set EXPORTABLE_KEYS to accept"):
+            shell.run(block(PAGE, "vault-plan"))
+        assert me.json("secret list") == []
+        assert not bao.read("transit/keys/locked")["data"]["exportable"]
+        shell.run("sh plan.sh", EXPORTABLE_KEYS="accept")
+        left = (me.folder / "plan.sh").read_text().partition("# Cannot move:")[2]
+        ours = port.client(me, "kms:*", "secretsmanager:*")
+        for path, moves in (secrets | keys).items():
+            assert moves or f"# - {path}: " in left, path
+        stored = {secret["Name"] for secret in me.json("secret list")}
+        assert stored == {path for path, moves in secrets.items() if moves} | {"old/db"} | {f"kv/{n}" for n in SECRETS}
+        for path in stored - {"old/db"}:
+            for number in bao.read(path.replace("/", "/metadata/", 1))["data"]["versions"]:
+                line = f"GET {path.replace('/', '/data/', 1)}?version={number}"
+                assert send(ours, line)[1]["data"] == send(bao, line)[1]["data"], line
+        for path, moves in keys.items():
+            status, key = send(ours, f"GET {path}")
+            assert (status == 200 and key["latest_version"] == 3) == moves, path
+        for words in ["team/kv/: ", "guarded: not imported: cas_required", "role/many: the permissions that exceed"]:
+            assert words in left, left
+        many = hvac.Client(port.url, (me.folder / "many.token").read_text().strip())
+        assert [send(many, f"GET {path}")[0] for path in [*future, "kv/data/future/other"]] == [404] * 101 + [403]
+        assert send(many, "POST transit/encrypt/k0", {"plaintext": TEXT})[0] == 200
