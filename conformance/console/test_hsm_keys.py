@@ -5,9 +5,12 @@ import dataclasses
 import html
 import io
 import os
+import pwd
+import re
 import signal
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 
 import console_server
 import key_report
@@ -94,13 +97,28 @@ def test_a_search_finds_the_use_and_reports_the_gap(site: Site, source: list[str
         ["--key", LABEL],
         ["--key", site.reference],
         ["--key", LABEL, "--operation=Encrypt"],
-        ["--principal", site.account.id, "--operation=Encrypt"],
+        ["--key", site.cluster.id, "--operation=Encrypt"],
+        ["--principal=alice", "--operation=Encrypt"],
+        ["--principal", f"unix:{pwd.getpwuid(os.geteuid()).pw_name}", "--key", LABEL],
+        ["--principal", site.account.id, "--operation=UseHsmKey"],
     ):
         done = site.search(*options, *source)
         assert f'key {site.reference} label "{LABEL}" use encrypt count 1 from ' in done.stdout, done
         assert f"Uses of the keys of {site.cluster.id} from " in done.stderr and "(hsm-killed)" in done.stderr, done
-    done = site.search("--key", LABEL, "--operation=CN_GENERATE_KEY", *source)
-    assert len(done.stdout.splitlines()) == 1 and "hsm-killed" not in done.stderr, done
+    done = site.search("--key", LABEL, "--operation=C_Sign", "--output=refused.txt", *source)
+    assert done.returncode == 1 and "(hsm-killed)" in done.stderr and "encrypt, export, read" in done.stderr, done
+    [(start, end)] = re.findall(r"from (\S+) to (\S+) may not be recorded", done.stderr)
+    for period in (f"--to={start}", f"--from={end}"):
+        assert "(hsm-killed)" not in site.search("--key", LABEL, period, *source).stderr
+
+
+@pytest.mark.parametrize("source", [[], ["--data=data"]], ids=["api", "folder"])
+def test_other_searches_are_complete_and_mention_the_gap(site: Site, source: list[str], tmp_path: Path) -> None:
+    for number, options in enumerate(([], ["--outcome=denied"], ["--principal", site.account.id])):
+        file = tmp_path / f"{number}.txt"
+        done = site.search(*options, f"--output={file}", *source)
+        assert done.returncode == 0 and file.exists(), done
+        assert "Some uses of HSM keys in this period may not be recorded" in done.stderr, done
 
 
 def test_the_console_pages_through_the_keys_and_shows_the_gap(site: Site, page: Console) -> None:

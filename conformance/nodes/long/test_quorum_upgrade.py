@@ -91,9 +91,9 @@ class Clinic(Ceremony):
         [cluster] = json.loads(report)["hsm_clusters"]
         return any(finding["type"] == "single-admin" for finding in cluster["findings"])
 
-    def search(self) -> str:
-        """Returns the error of an export of the key's signatures, which must be refused."""
-        return self.run(NEW, "audit", "list", "--key=records", "--operation=Sign", "--output=uses.txt", status=1)
+    def search(self, *filters: str) -> str:
+        """Returns the error of an export, which must be refused."""
+        return self.run(NEW, "audit", "list", *filters, "--output=uses.txt", status=1)
 
 
 @pytest.fixture
@@ -120,11 +120,20 @@ def test_a_key_with_a_quorum_of_the_previous_release_comes_under_dual_control(se
     delete = f"key delete --filter {KEY}"
     assert clinic.as_owner(delete, status=1) == "Quorum Failed"
     # The log has neither the first signature nor the label.
-    until(clinic.search, lambda printed: "(older-program)" in printed and "is not finalized" in printed)
+    until(
+        lambda: clinic.search("--operation=UseHsmKey"),
+        lambda printed: "(older-program)" in printed and "is not finalized" in printed,
+    )
+    signatures = ("--key=records", "--operation=Sign")
+    assert "may not be recorded" in clinic.search(*signatures)
+    assert "Some uses of HSM keys" in clinic.run(NEW, "audit", "list", "--output=all.txt")
     clinic.sign_with_quorum()
     clinic.finalize()
-    printed = until(clinic.search, lambda printed: "is not finalized" not in printed)
-    assert f"Uses of the keys of {clinic.cluster.id} from " in printed and "(older-program)" in printed, printed
+    printed = until(
+        lambda: clinic.search(*signatures),
+        lambda printed: "(older-program)" in printed and "is not finalized" not in printed,
+    )
+    assert f"Uses of the keys of {clinic.cluster.id} from " in printed, printed
 
     for name in ("admin2", "admin3"):
         clinic.create_user(name, "admin", PASSWORD)

@@ -27,7 +27,8 @@ pub use facts::Fact;
 pub use filter::{Filter, InvalidFilter, OutcomeFilter, is_denial, is_form_of};
 pub(crate) use hsm::LATE_OPERATIONS;
 pub use hsm::{
-    DENIED_OVERFLOW, HSM_LABEL_BYTES_MAX, HSM_USE_GAP, USE_HSM_KEY, hsm_label_text, hsm_use_of,
+    DENIED_OVERFLOW, HSM_LABEL_BYTES_MAX, HSM_USE_GAP, HSM_USES, USE_HSM_KEY, hsm_label_text,
+    hsm_use_of,
 };
 pub use lookup::Named;
 pub use sessions::{SessionQuery, started_session};

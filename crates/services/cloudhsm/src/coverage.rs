@@ -23,12 +23,14 @@ use tokio::time::timeout;
 
 use crate::queries::{HsmQueries, ResourceName};
 use crate::records::{
-    HsmClusterRecord, HsmCoverageRecord, HsmGapRecord, HsmProgressRecord, HsmStage,
+    DEVELOPMENT, HsmClusterRecord, HsmCoverageRecord, HsmGapRecord, HsmProgressRecord, HsmStage,
 };
 use crate::use_events;
 
 /// How often a run stores its progress. A gap can begin this much before the kill that caused it.
 pub(crate) const PROGRESS_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// Stands for the HSM in a gap or stall of a whole cluster.
+const NO_HSM: &str = "";
 /// The maximum number of stored gaps of a cluster.
 const GAPS_MAX: usize = 64;
 /// The maximum number of attempts at a commit that conflicts.
@@ -140,12 +142,10 @@ impl Run {
         let is_restored = is_restored.contains(&true);
         update(core, &self.cluster, |draft| {
             if draft.is_new && has_history {
-                let cause = match self.cluster.source_backup {
-                    Some(_) => GapCause::Restore,
-                    None => GapCause::OlderProgram,
-                };
-                let (from, until) = (self.cluster.created.into(), draft.record.since.into());
-                draft.events.push(cause.gap(&self.hsm, from, until));
+                let until = draft.record.since.into();
+                draft
+                    .events
+                    .push(first_gap(&self.cluster, &self.hsm, until));
             }
             if self.progress(draft).is_some() {
                 return;
@@ -239,6 +239,21 @@ impl Draft {
     }
 }
 
+/// Returns the gap of a cluster that had records before its uses were recorded.
+fn first_gap(cluster: &HsmClusterRecord, hsm: &str, until: UnixMillis) -> HsmGapRecord {
+    let cause = match cluster.source_backup {
+        Some(_) => GapCause::Restore,
+        None => GapCause::OlderProgram,
+    };
+    cause.gap(hsm, cluster.created.into(), until)
+}
+
+/// Returns whether the cluster has records, so that its keys may have been used. The built-in
+/// cluster of a development server gets them just before its first run.
+fn has_history(core: &Core, cluster: &HsmClusterRecord) -> Result<bool, Failure> {
+    Ok(cluster.id != DEVELOPMENT && core.records.hsm_head(&cluster.storage_id)?.is_some())
+}
+
 /// Returns whether runs are stored, which they are once the upgrade from 0.7.0 is finalized.
 pub(crate) fn is_stored(core: &Core) -> Result<bool, Failure> {
     Ok(core.records.version()? >= StoreVersion::V5)
@@ -275,22 +290,18 @@ pub(crate) async fn publish(core: &Core) -> Result<(), Failure> {
     let stored = core
         .records
         .all_readable::<HsmCoverageRecord>(Table::HsmUseCoverage)?;
-    let mut open = Vec::new();
-    if !is_stored(core)? {
-        // Any HSM may be one of 0.7.0, so none has made progress.
-        for cluster in core.records.all_hsm_clusters()?.records {
-            let cluster = &cluster.record;
-            let hsms = cluster.hsms.iter();
-            open.extend(hsms.map(|hsm| progress_of(cluster, &hsm.id, cluster.created, true)));
-        }
-    } else if !stored.records.is_empty() {
-        for cluster in core.records.all_hsm_clusters()?.records {
-            let mut records = stored.records.iter().map(|stored| &stored.record);
-            if let Some(record) =
-                records.find(|record| record.storage_id == cluster.record.storage_id)
-            {
-                open.extend(open_runs(&cluster.record, record));
-            }
+    let (mut open, is_finalized) = (Vec::new(), is_stored(core)?);
+    for cluster in core.records.all_hsm_clusters()?.records {
+        let cluster = &cluster.record;
+        let mut records = stored.records.iter().map(|stored| &stored.record);
+        let stalled = |hsm: &str| progress_of(cluster, hsm, cluster.created, true);
+        if !is_finalized && !cluster.hsms.is_empty() {
+            // Any HSM may be one of 0.7.0, so none has made progress.
+            open.extend(cluster.hsms.iter().map(|hsm| stalled(&hsm.id)));
+        } else if let Some(record) = records.find(|it| it.storage_id == cluster.storage_id) {
+            open.extend(open_runs(cluster, record));
+        } else if has_history(core, cluster)? {
+            open.push(stalled(NO_HSM));
         }
     }
     let folder = core.audit.folder().to_owned();
@@ -333,15 +344,23 @@ fn progress_of(
     }
 }
 
-/// Returns the changes that log a gap for each open run of `cluster`. They belong in the commit
-/// that deletes it, because nothing finds those runs afterwards.
+/// Returns the changes that log a gap for each open run of `cluster`, or for its whole life if no
+/// run was recorded. They belong in the commit that deletes it, because nothing finds those gaps
+/// afterwards.
 pub(crate) fn final_gaps(core: &Core, cluster: &HsmClusterRecord) -> Result<Changes, Failure> {
     let (_, record) = core
         .records
         .read_replaceable::<HsmCoverageRecord>(&row(&cluster.storage_id))?;
     let (mut changes, now) = (Changes::default(), core.env.clock.now());
-    for run in record.iter().flat_map(|record| open_runs(cluster, record)) {
-        let gap = GapCause::UncleanStop.gap(&run.hsm, UnixMillis(run.complete_until), now);
+    let runs = record.iter().flat_map(|record| open_runs(cluster, record));
+    let mut gaps = Vec::from_iter(
+        runs.map(|run| GapCause::UncleanStop.gap(&run.hsm, UnixMillis(run.complete_until), now)),
+    );
+    // An earlier attempt at the deletion may have erased the records, but not the identity.
+    if record.is_none() && (cluster.identity.is_some() || has_history(core, cluster)?) {
+        gaps.push(first_gap(cluster, NO_HSM, now));
+    }
+    for gap in gaps {
         let event = use_events::of_gap(&core.env, cluster, &gap);
         changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
     }
@@ -349,7 +368,8 @@ pub(crate) fn final_gaps(core: &Core, cluster: &HsmClusterRecord) -> Result<Chan
 }
 
 /// Removes the coverage of deleted clusters, and the progress of deleted and zeroized HSMs. No
-/// successor would find an open run of such an HSM, so this logs its gap.
+/// successor would find an open run of such an HSM, so this logs its gap. It also logs the first
+/// gap of a cluster whose HSMs have not run since the upgrade from 0.7.0.
 pub(crate) async fn sweep(core: &Core) -> Result<(), Failure> {
     let all = core
         .records
@@ -381,6 +401,19 @@ pub(crate) async fn sweep(core: &Core) -> Result<(), Failure> {
                 for open in over.iter().filter(|progress| progress.run.is_some()) {
                     let from = open.complete_until.into();
                     draft.add_gap(GapCause::UncleanStop.gap(&open.hsm, from, now));
+                }
+            })
+            .await?;
+        }
+    }
+    for cluster in clusters.records.iter().map(|cluster| &cluster.record) {
+        let mut covered = all.records.iter().map(|stored| stored.record.storage_id);
+        let is_covered = covered.any(|storage_id| storage_id == cluster.storage_id);
+        if !is_covered && is_stored(core)? && has_history(core, cluster)? {
+            update(core, cluster, |draft| {
+                if draft.is_new {
+                    let until = draft.record.since.into();
+                    draft.events.push(first_gap(cluster, NO_HSM, until));
                 }
             })
             .await?;

@@ -37,15 +37,13 @@ use strongroom_core::failure::Failure;
 use strongroom_core::key_process::{CallError, Launched};
 use strongroom_key_protocol::status::Status;
 
+pub use crate::records::DEVELOPMENT;
 pub use reconciler::start;
 pub use recorder::stop;
 pub(crate) use retention::review_held_work;
 pub(crate) use sockets::check_socket_path;
 pub use sockets::remove_stale_sockets;
 pub use standby::Standby;
-
-/// The id of a development server's built-in cluster, and of its only HSM.
-pub const DEVELOPMENT: &str = "development";
 
 /// The endpoints at which applications connect to HSMs.
 pub struct Hosting {

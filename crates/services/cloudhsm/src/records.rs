@@ -7,6 +7,9 @@ use minicbor::{Decode, Encode};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::storage::records::{Millis, TagRecord, records, text};
 
+/// The id of a development server's built-in cluster, and of its only HSM.
+pub const DEVELOPMENT: &str = "development";
+
 /// A cluster of HSMs.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HsmClusterRecord {

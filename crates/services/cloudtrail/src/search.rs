@@ -369,7 +369,7 @@ impl Search<'_> {
         }
         query.filter = Some(Filter {
             is_summary: is_summary(input),
-            includes_late_events: !is_summary(input) && self.filter.may_select_hsm_uses(),
+            includes_late_events: !is_summary(input),
             ..self.filter.clone()
         });
         query

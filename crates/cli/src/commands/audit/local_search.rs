@@ -145,7 +145,7 @@ pub(super) fn search(
     // It is read before the log, which thus has every total that it vouches for.
     let hsm_progress = hsm_progress::read(&audit_folder(data));
     // A name can have been given on any node, and the leader logs the gaps of all HSMs.
-    let needs_gaps = filter.may_select_hsm_uses() && others != OtherNodes::None;
+    let needs_gaps = filter.of_hsm_gaps().is_some() && others != OtherNodes::None;
     let linked = match filter.needs_synonyms() || needs_gaps {
         true => OtherNodes::All,
         false => others,
@@ -176,7 +176,7 @@ pub(super) fn search(
     }
     // A crash can make the server write a record twice.
     let mut seen = HashSet::new();
-    filter.includes_late_events = filter.may_select_hsm_uses();
+    filter.includes_late_events = true;
     let failure = scan.scan(&listed, &filter, period, |record| {
         let mut events = cloudtrail::events(record);
         events.retain(|event| filter.is_in_period(event, period) && filter.matches(event));

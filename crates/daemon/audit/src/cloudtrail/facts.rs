@@ -18,7 +18,7 @@ const KINDS_WITH_RANDOM_IDS: [&str; 6] = [
     "object",
 ];
 
-/// Something that is known of a searched name. All but `Caller` and `Principal` concern the resource.
+/// Something that is known of a searched name. It is the resource's, unless stated otherwise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[cbor(index_only)]
 pub enum Fact {
@@ -49,6 +49,9 @@ pub enum Fact {
     /// A call, a sign-in or a renaming has the principal's name.
     #[n(8)]
     Principal,
+    /// The resource is a cluster or a key in one, or the principal is an HSM user.
+    #[n(9)]
+    Hsm,
 }
 
 impl Filter {
@@ -70,6 +73,10 @@ impl Filter {
         }
         if is_caller && event.record.identity.kind != IdentityKind::WebIdentityUser {
             facts.insert(Fact::Caller);
+        }
+        let mut hsm_users = event.record.hsm_users();
+        if hsm_users.any(|user| is_wanted(Name::plain(user).in_any_case())) {
+            facts.insert(Fact::Hsm);
         }
         &facts - &self.synonyms.facts
     }
@@ -104,6 +111,7 @@ impl Filter {
         let facts = [
             (Fact::Logged, true),
             (Fact::Identifier, identifies),
+            (Fact::Hsm, event.has_hsm_resource(&is_wanted)),
             (Fact::Unique, is_random || Name::of_arn(wanted).is_some()),
             (Fact::Created, is_label && operation == "CreateAlias"),
             (Fact::Moved, is_label && operation == "UpdateAlias"),

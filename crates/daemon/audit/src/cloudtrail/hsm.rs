@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use strongroom_aws::time::parse_iso8601;
 use strongroom_base::UnixMillis;
 
-use super::{Event, Filter};
+use super::{Event, Fact, Filter};
 use crate::log::Summary;
 use crate::name::Name;
 use crate::record::{Record, Value};
@@ -27,7 +27,7 @@ pub const HSM_LABEL_BYTES_MAX: usize = 128;
 pub(crate) const LATE_OPERATIONS: [&str; 2] = [USE_HSM_KEY, HSM_USE_GAP];
 
 /// The kinds of use in totals. Each is also an operation that finds them.
-const USES: [&str; 12] = [
+pub const HSM_USES: [&str; 12] = [
     "copy",
     "decapsulate",
     "decrypt",
@@ -50,6 +50,7 @@ const MERGED_USES: [(&str, &str); 3] = [
 
 const SERVICE: &str = "cloudhsm";
 const CLUSTER_PREFIX: &str = "cluster-";
+const CLUSTER_ID_LENGTH: usize = CLUSTER_PREFIX.len() + 11;
 
 /// Returns a label as the log has it. A byte that is not UTF-8 becomes `\xff`, and a character that
 /// could disturb a terminal or hide other text becomes `\u{1b}`.
@@ -90,7 +91,7 @@ fn is_invisible(character: char) -> bool {
 
 /// Returns the kind of use that totals have for `operation`.
 pub fn hsm_use_of(operation: &str) -> Option<&'static str> {
-    let own = USES.into_iter().map(|kind| (kind, kind));
+    let own = HSM_USES.into_iter().map(|kind| (kind, kind));
     own.chain(MERGED_USES)
         .find_map(|(name, kind)| name.eq_ignore_ascii_case(operation).then_some(kind))
 }
@@ -99,7 +100,7 @@ pub fn hsm_use_of(operation: &str) -> Option<&'static str> {
 fn cluster_in(name: &str) -> Option<&str> {
     let name = Some(Name::of(name)).filter(|name| matches!(name.kind, "" | "cluster"))?;
     let id = name.id.split('/').next();
-    id.filter(|id| id.starts_with(CLUSTER_PREFIX))
+    id.filter(|id| id.starts_with(CLUSTER_PREFIX) && id.len() == CLUSTER_ID_LENGTH)
 }
 
 impl Record {
@@ -120,6 +121,12 @@ impl Record {
         self.hsm_detail("user").into_iter().chain(approvers)
     }
 
+    /// Returns `unix:NAME` for an HSM's event whose client ran on the server.
+    pub(super) fn hsm_unix_account(&self) -> Option<&str> {
+        self.hsm_detail("source")
+            .filter(|source| source.starts_with("unix:"))
+    }
+
     /// Returns `CLUSTER/HANDLE` for an event of an HSM's key or other object.
     pub(crate) fn hsm_object(&self) -> Option<String> {
         let (cluster, handle) = (self.hsm_detail("clusterId")?, self.hsm_detail("object")?);
@@ -128,6 +135,14 @@ impl Record {
 }
 
 impl Event<'_> {
+    /// Tests the names of the clusters, HSMs and keys in an event of CloudHSM.
+    pub(super) fn has_hsm_resource(&self, test: &dyn Fn(Name<'_>) -> bool) -> bool {
+        // A label can look like the ID of a backup.
+        let is_of_key = self.record.hsm_detail("label").is_some();
+        self.record.service == SERVICE
+            && self.has_resource(&|name| (is_of_key || name.kind != "backup") && test(name))
+    }
+
     /// Returns whether it is a total of the uses that `operation` names.
     pub(super) fn is_total_of(&self, operation: &str) -> bool {
         let kind = self.record.hsm_detail("use");
@@ -145,34 +160,29 @@ impl Event<'_> {
 }
 
 impl Filter {
-    /// Returns whether it could select a use of an HSM key, once its names are resolved.
-    ///
-    /// The log cannot show that a plain name is no label or HSM user, because the only event with
-    /// that name may be lost. So only the form of a name rules it out.
-    pub fn may_select_hsm_uses(&self) -> bool {
-        let is_use =
-            |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY) || hsm_use_of(name).is_some();
-        let is_in_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-        let may_be_user_or_account = |name: &String| name.bytes().all(is_in_name);
-        let may_be_label = |name: &String| !name.starts_with("arn:") && !name.starts_with("alias/");
-        self.request.is_none()
-            && (self.operations.is_empty() || self.operations.iter().any(is_use))
-            && (self.principal.is_none() || self.principals().any(may_be_user_or_account))
-            && (self.resource.as_ref().is_none_or(may_be_label)
-                // The ARN of a key in a custom key store is a label, and leads to its HSM key.
-                || self.resources().any(|name| cluster_in(name).is_some()))
+    /// Returns whether it asks about an HSM, once its names are resolved. Only such a search is
+    /// incomplete across a gap.
+    pub fn asks_about_hsm(&self) -> bool {
+        let is_use = |name: &String| name.eq_ignore_ascii_case(USE_HSM_KEY);
+        self.operations.iter().any(is_use)
+            || self.typed_cluster().is_some()
+            || self.synonyms.facts.contains(&Fact::Hsm)
     }
 
-    /// Returns the filter for the gaps that can hide events from this one, if any can. Its resource
-    /// is the ID of the only cluster that matters, if there is one.
-    pub fn of_hsm_gaps(&self) -> Option<Self> {
-        // Only the typed name counts, because a key can be in a clone that has not logged its label.
+    /// Returns the cluster in the resource's name. A label names none, because its key can be in a
+    /// clone that has not logged it.
+    fn typed_cluster(&self) -> Option<&str> {
         let typed = self.resource.as_deref().and_then(cluster_in);
-        // A label that merely looks like an ID leads to the name of another cluster.
-        let cluster = typed.filter(|_| self.resources().all(|name| cluster_in(name) == typed));
-        self.may_select_hsm_uses().then(|| Self {
+        // A label or alias that merely looks like an ID leads to another name.
+        typed.filter(|_| self.resources().all(|name| cluster_in(name) == typed))
+    }
+
+    /// Returns the filter for the gaps that a search reports, unless it is for one request. Its
+    /// resource is the ID of the only cluster that matters, if there is one.
+    pub fn of_hsm_gaps(&self) -> Option<Self> {
+        self.request.is_none().then(|| Self {
             operations: vec![HSM_USE_GAP.to_owned()],
-            resource: cluster.map(str::to_owned),
+            resource: self.typed_cluster().map(str::to_owned),
             includes_late_events: true,
             ..Self::default()
         })

@@ -46,8 +46,8 @@ const OPERATIONS_ON_CALLER: [&str; 15] = [
 ];
 
 impl Event<'_> {
-    /// Tests the names of the caller, and of the approvers of an HSM's command. The owner of a
-    /// resource knows only those that its event shows.
+    /// Tests the names of the caller, and for an HSM also its Unix account and the approvers. The
+    /// owner of a resource knows only those that its event shows.
     pub(super) fn has_principal(&self, test: Test<'_>) -> bool {
         let record = self.record;
         let id = record.identity.principal_id.as_str();
@@ -77,6 +77,7 @@ impl Event<'_> {
         let people = people.chain(record.hsm_users().map(Name::plain));
         names.into_iter().flatten().map(Name::of).any(test)
             || people.map(Name::in_any_case).any(test)
+            || record.hsm_unix_account().map(Name::plain).is_some_and(test)
             || self.has_token_person(test)
             || self.has_operator(test)
     }

@@ -49,8 +49,8 @@ pub(super) async fn delete_cluster(
             core.records.commit(changes).await?;
         }
     }
-    backups::erase_cluster(core, cluster).await?;
     let changes = coverage::final_gaps(core, cluster)?.delete_hsm_cluster(found);
+    backups::erase_cluster(core, cluster).await?;
     core.records.commit(changes).await
 }
 

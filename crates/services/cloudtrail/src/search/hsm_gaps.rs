@@ -16,7 +16,8 @@ use strongroom_core::audit::hsm_progress::{HsmProgress, PROGRESS_AGE_MAX};
 /// The most gaps that a search describes one by one.
 const DESCRIBED_MAX: usize = 10;
 const FURTHER: &str = "The record of HSM key uses may have further gaps in this period. Search for the operation HsmUseGap to list them.";
-const BY_ARN: &str = "or one that names a principal or resource outside the HSM by its ARN";
+/// Replaces the descriptions in a search that does not ask about an HSM.
+const IN_BRIEF: &str = "Some uses of HSM keys in this period may not be recorded. Search for the operation UseHsmKey to see when and why.";
 /// A progress that is further in the future was stored by a wrong clock.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 
@@ -24,7 +25,8 @@ const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 pub struct HsmGaps {
     period: RangeInclusive<UnixMillis>,
     seeks_denials: bool,
-    /// The filter for the logged gaps that concern the search, if it could return uses.
+    asks_about_hsm: bool,
+    /// The filter for the logged gaps that concern the search, unless it is for one request.
     of_gaps: Option<Filter>,
     reasons: BTreeSet<String>,
     notes: Vec<String>,
@@ -36,7 +38,9 @@ impl HsmGaps {
     /// Begins with no gap, for a search with `filter`, whose names must have been resolved.
     pub fn new(filter: &Filter, period: RangeInclusive<UnixMillis>) -> Self {
         let of_gaps = filter.of_hsm_gaps();
-        let operations = filter.operations.iter().filter(|_| of_gaps.is_some());
+        let asks_about_hsm = filter.asks_about_hsm();
+        let finds_uses = of_gaps.is_some() && (asks_about_hsm || !filter.needs_synonyms());
+        let operations = filter.operations.iter().filter(|_| finds_uses);
         let notes = operations.filter_map(|name| {
             let kind = hsm_use_of(name).filter(|kind| !kind.eq_ignore_ascii_case(name))?;
             Some(format!(
@@ -46,6 +50,7 @@ impl HsmGaps {
         Self {
             period,
             seeks_denials: filter.outcome != Some(OutcomeFilter::Success),
+            asks_about_hsm,
             notes: notes.collect(),
             of_gaps,
             reasons: BTreeSet::new(),
@@ -103,10 +108,9 @@ impl HsmGaps {
                     }
                 };
                 self.reasons.insert(format!(
-                    "Uses of the keys of {} on {} from {} on may not be recorded (not-logged): {cause}. Only a search that ends before that time is complete, {BY_ARN}.",
+                    "Uses of the keys of {} from {} on may not be recorded (not-logged): {cause}. Only a search that ends by that time is complete.",
                     run.cluster,
-                    run.hsm,
-                    iso8601(until),
+                    second_before(until),
                 ));
             } else {
                 self.logged_until = Some(self.logged_until.map_or(until, |known| known.min(until)));
@@ -121,6 +125,11 @@ impl HsmGaps {
 
     /// Returns the reasons why the search is incomplete, and the notes that leave it complete.
     pub fn into_reasons_and_notes(mut self) -> (BTreeSet<String>, Vec<String>) {
+        if !self.asks_about_hsm {
+            let has_gaps = !self.reasons.is_empty();
+            self.notes.extend(has_gaps.then(|| IN_BRIEF.to_owned()));
+            return (BTreeSet::new(), self.notes);
+        }
         self.notes.extend(self.logged_until.map(|time| {
             format!(
                 "Uses of HSM keys from {} on may not be logged yet.",
@@ -129,6 +138,11 @@ impl HsmGaps {
         }));
         (self.reasons, self.notes)
     }
+}
+
+/// Returns the latest end of a search that excludes `time`. A search includes its whole last second.
+fn second_before(time: UnixMillis) -> String {
+    iso8601(UnixMillis(time.0.saturating_sub(1000)))
 }
 
 /// Returns the period of a gap, its description, and whether it hides only denied uses.
@@ -140,9 +154,9 @@ fn describe(event: &str) -> Option<(RangeInclusive<UnixMillis>, String, bool)> {
         parse_iso8601(detail("until")?)?,
     );
     let reason = format!(
-        "Uses of the keys of {} from {} to {} may not be recorded ({}). Only a search before or after that period is complete, {BY_ARN}.",
+        "Uses of the keys of {} from {} to {} may not be recorded ({}). Only a search before or after that period is complete.",
         detail("clusterId")?,
-        iso8601(from),
+        second_before(from),
         // Searches begin at whole seconds, so one that begins at this time is past the gap.
         iso8601(until.plus(Duration::from_secs(1))),
         detail("cause")?,

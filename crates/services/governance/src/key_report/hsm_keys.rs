@@ -127,8 +127,9 @@ fn has_quorum(key: &Key) -> bool {
 fn single_admin() -> Finding {
     SINGLE_ADMIN.with(
         "A key has a quorum, but fewer than two admins have a signing key, so one admin can create \
-         another and approve as both. Have three admins each run `strongroom cloudhsm user \
-         register-key`.",
+         another and approve as both. Create admins until there are three, and have each run \
+         `strongroom cloudhsm user register-key`. The third adds `--request FILE`, which the first \
+         two approve, and then repeats the command with `--approval FILE`.",
     )
 }
 

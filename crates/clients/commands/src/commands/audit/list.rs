@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use serde_json::json;
-use strongroom_audit::cloudtrail::{Filter, OutcomeFilter, without_controls};
+use strongroom_audit::cloudtrail::{Filter, HSM_USES, OutcomeFilter, without_controls};
 use strongroom_aws::shape;
 use strongroom_aws::strongroom::{
     EventOutcome, EventPageSize, EventTime, OperationList, SearchEventsRequest,
@@ -344,6 +344,10 @@ impl Arguments {
         }
         if !coverage.has_events && !self.operation.is_empty() {
             note("no event matches; check the spelling of --operation");
+            if synonyms.are_hsm_keys {
+                let kinds = HSM_USES.join(", ");
+                note(&format!("the kinds of use of an HSM key are {kinds}"));
+            }
         }
         if !synonyms.are_hsm_keys && (!coverage.has_events || self.has_names()) {
             note(UNRECORDED);

@@ -98,7 +98,7 @@ fn a_label_finds_its_key_under_every_label_and_in_no_other_cluster() {
         ("backup-key", vec![5], 1),
         // A cluster can have a key whose label it has never logged.
         ("other", vec![6], 1),
-        ("New", vec![], 1),
+        ("New", vec![], 0),
         ("0x000000000000001a", vec![1, 2, 3, 4, 6], 1),
         ("cluster-bbbbbbbbbbb/0x1a", vec![6], 0),
         (SECOND, vec![6], 0),
@@ -154,20 +154,20 @@ fn a_gap_is_reported_to_the_searches_whose_events_it_can_hide() {
         ..Filter::default()
     };
     for (filter, gaps) in [
-        (Filter::default(), 1),
-        (denied, 1),
+        (Filter::default(), 0),
+        (denied, 0),
         (of_request, 0),
         (of_principal("Bob"), 1),
-        (of_principal(ACCOUNT), 1),
+        (of_principal(ACCOUNT), 0),
         (of_principal("arn:aws:iam::111122223333:user/bob"), 0),
         (of_key("alias/new"), 0),
         (of_key(&of_kms), 0),
         (of_key(&of_key_store), 1),
         (of_key("cluster-signingkeys"), 1),
         (with_operation(USE_HSM_KEY, Filter::default()), 1),
-        (with_operation("Decrypt", Filter::default()), 1),
+        (with_operation("Decrypt", Filter::default()), 0),
         (with_operation("Unwrap", of_key("new")), 1),
-        (with_operation("CN_LOGIN", of_key("new")), 0),
+        (with_operation("C_Sign", of_key("new")), 1),
         (with_operation("CreateKey", Filter::default()), 0),
     ] {
         assert_eq!(
@@ -197,11 +197,12 @@ fn an_operation_finds_the_totals_of_its_kind_and_says_if_they_include_others() {
 }
 
 #[test]
-fn a_person_is_found_among_the_approvers() {
+fn a_person_is_found_among_the_approvers_and_by_their_unix_account() {
     let names = Value::List(vec!["bob".into(), "cem".into()]);
     let details = vec![
         ("user".to_owned(), "ann".into()),
         ("approvers".to_owned(), names),
+        ("source".to_owned(), "unix:root".into()),
     ];
     let log = log_of(&[Record {
         details: Some(Value::Object(details)),
@@ -213,6 +214,8 @@ fn a_person_is_found_among_the_approvers() {
         ("Bob", vec![3]),
         ("cem", vec![3]),
         ("dan", vec![]),
+        ("unix:root", vec![3]),
+        ("unix:ann", vec![]),
     ] {
         assert_eq!(
             search(&log, of_principal(name), (0, 9)).0,
@@ -321,12 +324,16 @@ fn a_stalled_hsm_makes_a_search_incomplete_and_a_healthy_one_gives_a_note() {
 }
 
 #[test]
-fn a_stall_concerns_every_search_that_could_return_a_use_of_its_cluster() {
+fn a_stall_makes_a_search_about_an_hsm_incomplete_and_gives_others_a_note() {
+    // The numbers of reasons and notes.
     for (filter, expected) in [
-        (Filter::default(), 1),
-        (of_key("never-logged"), 1),
-        (of_key(SECOND), 0),
-        (of_key("alias/of-kms"), 0),
+        (with_operation(USE_HSM_KEY, Filter::default()), (1, 0)),
+        (of_key(FIRST), (1, 0)),
+        (of_key(SECOND), (0, 0)),
+        (Filter::default(), (0, 1)),
+        (of_key("never-logged"), (0, 1)),
+        (of_key("cluster-secrets"), (0, 1)),
+        (of_key("alias/of-kms"), (0, 1)),
     ] {
         let run = HsmProgress {
             account: String::new(),
@@ -338,11 +345,8 @@ fn a_stall_concerns_every_search_that_could_return_a_use_of_its_cluster() {
         };
         let mut gaps = HsmGaps::new(&filter, UnixMillis(0)..=UnixMillis(8000));
         gaps.add_progress(Ok(vec![run]), |_| true, UnixMillis(9000));
-        assert_eq!(
-            gaps.into_reasons_and_notes().0.len(),
-            expected,
-            "{filter:?}"
-        );
+        let (reasons, notes) = gaps.into_reasons_and_notes();
+        assert_eq!((reasons.len(), notes.len()), expected, "{filter:?}");
     }
 }
 
