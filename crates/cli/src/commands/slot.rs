@@ -225,7 +225,9 @@ fn remove(removal: &Removal) -> Result<(), BoxError> {
             "One person can still open those files, and with them parts of later backups. Rotate \
              and retire the domain key, and have the custodians open a new backup. Then destroy \
              the earlier backups, journal files and copies of hsm.seal, and every copy of this \
-             slot's secret, including any file or credential that [seal] named."
+             slot's secret, including any file or credential that [seal] named. Before you \
+             delete a credential, remove it from the unit with `systemctl edit strongroom`, or \
+             the service does not start."
         )?;
     }
     if let Some(source) = source.filter(|_| removal.allow_sealed_start && !slot.kind.is_hardware())
@@ -262,7 +264,7 @@ fn refuse_if_needed(
         return Ok(());
     }
     // Shares that are stored together would defeat the purpose of their custodians.
-    let remedy = match has_custodians {
+    let remedy = match has_custodians && !removed.kind.is_hardware() {
         true => "remove [seal] from the configuration",
         false => "give [seal] the secret or device of another slot",
     };

@@ -250,7 +250,8 @@ fn after_refusal(
                 .to_owned(),
         ),
         "IncorrectKeyMaterialException" => Some(
-            "to give a symmetric key different material, pass --new-material to `key import`"
+            "check the material; `key import` needs --new-material exactly if a symmetric key has \
+             never had it"
                 .to_owned(),
         ),
         "DisabledException" => Some(format!("enable it: strongroom key enable {}", key?)),

@@ -6,6 +6,7 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::nodes::Message;
+use strongroom_core::restriction::Restriction;
 use strongroom_core::unsealed::Core;
 
 use super::findings::NO_SPLIT_KNOWLEDGE;
@@ -34,6 +35,10 @@ pub(crate) fn serve(core: &Arc<Core>) {
 /// Returns an entry for each node with a stored secret, and notes the servers that cannot be asked.
 pub(super) async fn describe(core: &Core, page: &mut Page<'_>) -> Result<Vec<SlotEntry>, Failure> {
     let omissions = &mut page.summary.omissions;
+    if core.records.is(Restriction::ReadOnly) {
+        let text = "The auto-unseal of the main site is not checked. Run the report there.";
+        omissions.insert(text.to_owned());
+    }
     for standby in core.other_standbys()? {
         if standby.until.is_none() {
             omissions.insert(format!(

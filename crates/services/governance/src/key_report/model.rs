@@ -25,7 +25,7 @@ pub(super) const NOTES: [&str; 10] = [
     "It lists KMS keys, secrets, SecureString parameters, KMIP spaces and the token keys of HSM \
      clusters. It does not show who can issue certificates, unlock disks, or use a replica in \
      another Region. Unseal slots appear only for the accounts in the server's status_accounts, \
-     and the auto-unseal of a standby only in its own report.",
+     and auto-unseal only for the site that answers.",
     "An HSM key can be used by its owner and the HSM users that it is shared with. IAM does not \
      govern them. Its last use is the last one that was recorded, so it is known to be unused only \
      since the end of its cluster's last gap.",
