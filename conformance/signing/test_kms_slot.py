@@ -15,7 +15,19 @@ import pytest
 from authorities import policy
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, padding, utils
-from cryptoki import OFFICER, USER, Application, Buffer, CryptokiError, Rv, Session, fails, mechanism, structure
+from cryptoki import (
+    OFFICER,
+    USER,
+    Application,
+    Buffer,
+    CryptokiError,
+    Rv,
+    Session,
+    Template,
+    fails,
+    mechanism,
+    structure,
+)
 from kms_slot import ONLY_KMS, Account, Program
 from moved_clock import MovedClock
 from pages import free_ports
@@ -215,7 +227,7 @@ def test_the_calls_to_find_a_key_do_not_grow_with_the_account(account: Account, 
     reader = account.add_user("reader")
     account.iam.attach_user_policy(UserName="reader", PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess")
     assert Program(account, account.ci).labels() == ["release"]
-    assert len(account.events("--principal ci")) == 3
+    assert len(account.events("--principal ci")) == 4
     assert Program(account, reader).labels({Attribute.LABEL: b"release"}) == ["release"]
     assert len(account.events("--principal reader")) == 1
     assert Program(account, reader).labels({Attribute.ID: key_id.encode()}) == ["release"]
@@ -255,6 +267,38 @@ def test_a_listed_label_finds_its_own_key(account: Account) -> None:
     programs = [Program(account, account.root) for _ in labels]
     found = [one.session.get(one.key(label), Attribute.ID) for one, label in zip(programs, labels, strict=True)]
     assert sorted(found) == sorted(key_id.encode() for key_id in ids)
+
+
+def test_a_key_is_listed_under_each_of_its_aliases(account: Account) -> None:
+    key_id, public = account.key("release"), public_key(account, "release")
+    account.command("allow ci --key release --sign")
+    account.kms.create_alias(AliasName="alias/also", TargetKeyId=key_id)
+    for caller in (account.ci, account.root):
+        program = Program(account, caller)
+        listed = program.find({Attribute.CLASS: ObjectClass.PRIVATE_KEY})
+        ids = {program.session.get(key, Attribute.LABEL): program.session.get(key, Attribute.ID) for key in listed}
+        assert ids == {b"also": key_id.encode(), b"release": f"{key_id}/release".encode()}
+        for key in listed:
+            check(public, sign(program, key))
+        for label, own in ids.items():
+            assert Program(account, caller).labels({Attribute.ID: own}) == [label.decode()]
+        both: Template = {Attribute.ID: key_id.encode(), Attribute.LABEL: b"release"}
+        assert Program(account, caller).labels(both) == ["release"]
+    named = Program(account, account.ci | {"STRONGROOM_KMS_KEYS": "also"})
+    check(public, sign(named, named.key("release")))
+
+
+def test_an_arn_finds_its_key_from_another_region(account: Account) -> None:
+    key_id, public = account.key("release"), public_key(account, "release")
+    account.command("allow ci --key release --sign")
+    prefix, elsewhere = f"arn:aws:kms:us-east-1:{account.id}", account.ci | {"AWS_REGION": "eu-west-1"}
+    for arn, short in [(f"{prefix}:key/{key_id}", key_id), (f"{prefix}:alias/release", "release")]:
+        program = Program(account, elsewhere)
+        check(public, sign(program, program.key(arn)))
+        assert program.labels({Attribute.LABEL: b"release"}) == []
+        named = Program(account, elsewhere | {"STRONGROOM_KMS_KEYS": arn})
+        assert named.labels() == [short, arn]
+        check(public, sign(named, named.key(arn)))
 
 
 def test_a_pod_signs_as_its_role(tmp_path: pathlib.Path) -> None:
@@ -413,7 +457,7 @@ def test_an_hsm_keeps_its_slot_and_calls_no_api_unless_asked(token: hsm.Hsm, acc
     assert "Slot 0 (0x0): Cluster development" in slots
     assert "Slot 1 (0x1): KMS keys" in slots
     assert "release" in run("--token-label", "kms", "--list-objects", STRONGROOM_KMS_KEYS="*")
-    assert len(account.events("--principal ci")) == 3, "only the last run lists the keys"
+    assert len(account.events("--principal ci")) == 4, "only the last run lists the keys"
 
 
 def test_a_missing_server_or_certificate_file_is_explained(account: Account) -> None:

@@ -87,7 +87,9 @@ def test_each_program_signs_and_the_audit_log_names_its_user(account: Account, s
     assert [line.split()[0] for line in signers] == list(VERIFIERS)
     for line, (name, verify) in zip(signers, VERIFIERS.items(), strict=True):
         # The slot finds the valid certificate and its issuer, and the other programs read the file themselves.
-        signs(name, export.replace("chain.pem", "unsorted.pem"), configure_java, line)
+        # The programs that list the keys must also find the later alias in a listing of all.
+        listing = 'export STRONGROOM_KMS_KEYS="*"' if name in {"jarsigner", "sbsign"} else ":"
+        signs(name, listing, export.replace("chain.pem", "unsorted.pem"), configure_java, line)
         account.shell.run(verify)
     printed = account.shell.run(audit)
     assert all(name in printed for name in ["ssh", "openssl", *VERIFIERS])

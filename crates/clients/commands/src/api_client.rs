@@ -26,6 +26,8 @@ use crate::{BoxError, confirmation, output};
 pub use advice::Asked;
 pub(crate) use own_names::Listing;
 pub(crate) use strongroom_credentials::element;
+use strongroom_credentials::profile::Profile;
+pub use strongroom_credentials::region_of;
 use strongroom_credentials::selection::{Context, Selection};
 pub use strongroom_credentials::settings::{Destination, Selected, development_endpoint};
 use strongroom_credentials::settings::{PROCESS, Settings};
@@ -184,19 +186,22 @@ impl Api {
     }
 
     /// Opens KMS or Secrets Manager with a second profile. Of the environment, which describes the
-    /// first server, only the Region applies.
+    /// first server, only the Region applies, if the profile has none.
     pub fn open_other(profile: &str, service: Service) -> Result<ApiClient, BoxError> {
         let api = Options {
             profile: Some(profile.to_owned()),
             ..Options::default()
         };
+        let lacks_region = Profile::load(profile)?.get("region").is_none();
         let context = Context {
             service_id: if service == SECRETS_MANAGER {
                 SECRETS_MANAGER_ID
             } else {
                 "kms"
             },
-            variable: &|name| variable(name).filter(|_| variables::REGION.contains(&name)),
+            variable: &|name| {
+                variable(name).filter(|_| lacks_region && variables::REGION.contains(&name))
+            },
             ..PROCESS
         };
         ApiClient::new(
@@ -649,14 +654,6 @@ fn log_endpoint(uri: &Uri) {
 
 fn endpoint(settings: &Settings, region: &Region) -> Result<Endpoint, BoxError> {
     endpoint_at(&settings.url(region)?, settings.ca.as_deref())
-}
-
-/// The Region that an ARN names.
-pub fn region_of(key: &str) -> Option<Region> {
-    let mut parts = key.split(':');
-    let is_arn = parts.next() == Some("arn");
-    let region = parts.nth(2).filter(|_| is_arn);
-    region?.parse().ok()
 }
 
 /// The error of an answer that is none to what was asked.

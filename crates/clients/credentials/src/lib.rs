@@ -19,6 +19,7 @@ pub mod variables;
 
 use std::path::{Path, PathBuf};
 
+use strongroom_base::id::Region;
 use strongroom_cli_common::{BoxError, documents, input, output, shell, table};
 use strongroom_http_client::{Endpoint, Proxy, Service, roots, set_proxy};
 
@@ -61,6 +62,14 @@ pub fn endpoint_at(url: &str, ca: Option<&Path>) -> Result<Endpoint, BoxError> {
     let trusted = ca.map(roots).transpose()?;
     let endpoint = Endpoint::new(uri, trusted);
     Ok(endpoint.map_err(|error| format!("the endpoint {}: {error}", without_login(url)))?)
+}
+
+/// Returns the Region that an ARN names.
+pub fn region_of(key: &str) -> Option<Region> {
+    let mut parts = key.split(':');
+    let is_arn = parts.next() == Some("arn");
+    let region = parts.nth(2).filter(|_| is_arn);
+    region?.parse().ok()
 }
 
 /// Returns the text of an element. Credentials and session ARNs contain nothing that XML escapes.

@@ -61,7 +61,7 @@ pub(crate) struct Token {
 #[derive(Clone, Default)]
 struct Found {
     objects: HashMap<u64, Object>,
-    /// By key ID.
+    /// By `CKA_ID`.
     keys: HashMap<Vec<u8>, Arc<Key>>,
 }
 
@@ -141,7 +141,9 @@ impl Token {
                 }
                 handles.push(object.handle);
                 found.objects.insert(object.handle, object);
-                found.keys.insert(key.id().into(), Arc::clone(&key));
+                found
+                    .keys
+                    .insert(key.id.as_bytes().to_vec(), Arc::clone(&key));
             }
         }
         Ok(handles)
@@ -181,7 +183,7 @@ impl Token {
         };
         let response: SignResponse = self
             .api
-            .call(Service::KMS, "Sign", &request)
+            .call(Service::KMS, "Sign", Some(key.arn.as_str()), &request)
             .map_err(|failure| failure.report(format_args!("cannot sign with {}", key.label)))?;
         if response.key_version != key.version {
             log::write(format_args!(
@@ -223,7 +225,7 @@ impl Token {
         };
         let response: DecryptResponse = self
             .api
-            .call(Service::KMS, "Decrypt", &request)
+            .call(Service::KMS, "Decrypt", Some(key.arn.as_str()), &request)
             .map_err(|failure| failure.report(format_args!("cannot decrypt with {}", key.label)))?;
         Ok(response.plaintext.ok_or_else(|| missing("plaintext"))?.0)
     }
@@ -239,14 +241,24 @@ impl Token {
     /// no key. A label or ID costs a few calls, however many keys there are.
     fn select(&self, template: Attributes<'_>) -> Result<Option<Vec<Arc<Key>>>> {
         let (label, id) = (template.get(cka::LABEL), template.get(cka::ID));
+        let is_match = |key: &Arc<Key>| {
+            label.is_none_or(|text| text == key.label.as_bytes())
+                && id.is_none_or(|text| text == key.id.as_bytes())
+        };
         // Programs such as OpenSSH look the private key up by its ID before each signature.
         let known = id.and_then(|id| lock(&self.found).keys.get(id).cloned());
-        if let Some(key) = known.filter(|key| label.is_none_or(|text| text == key.label.as_bytes()))
-        {
+        if let Some(key) = known.filter(is_match) {
             return Ok(Some(vec![key]));
         }
-        let key = match (label, id) {
-            _ if self.names.is_some() => return self.list().map(Some),
+        let named = self.names.as_ref().map(|_| self.list()).transpose()?;
+        if let Some(keys) = &named
+            && (label.is_none() || keys.iter().any(is_match))
+        {
+            return Ok(named);
+        }
+        let id_text = id.and_then(|id| str::from_utf8(id).ok());
+        let further = id_text.and_then(|text| Some(text.split_once('/')?.1));
+        let key = match (label.or(further.map(str::as_bytes)), id) {
             (None, None) => return self.list().map(Some),
             (Some(label), _) => {
                 match str::from_utf8(label).ok().filter(|text| key::is_name(text)) {
@@ -254,12 +266,20 @@ impl Token {
                     None => return Ok(None),
                 }
             }
-            (None, Some(id)) => match str::from_utf8(id).ok().and_then(|id| id.parse().ok()) {
+            (None, Some(_)) => match id_text.and_then(|id| id.parse().ok()) {
                 Some(id) => self.fetch_by_id(&id)?,
                 None => return Ok(None),
             },
         };
-        Ok(Some(Vec::from_iter(key)))
+        // A key that is named also answers to its other names.
+        let key = key.filter(|key| {
+            let keys = named.as_ref();
+            keys.is_none_or(|keys| keys.iter().any(|it| it.arn == key.arn))
+        });
+        Ok(Some(Vec::from_iter(key.map(|key| match further {
+            Some(_) => key.with_further_label(&key.label),
+            None => key,
+        }))))
     }
 
     fn fetch_by_id(&self, id: &KeyId) -> Result<Option<Arc<Key>>> {

@@ -24,7 +24,7 @@ use strongroom_core::threads::aside::aside;
 use filter::Filter;
 pub(super) use index::Aliases;
 use order::Order;
-pub(super) use row::{entry, first_alias};
+pub(super) use row::{alias_names, entry, first_alias};
 use selection::Query;
 
 const PAGE_SIZE_DEFAULT: usize = 100;

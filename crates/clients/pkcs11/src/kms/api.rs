@@ -13,12 +13,13 @@ use cryptoki_sys::{
 };
 use strongroom_aws::shape::{self, Shape};
 use strongroom_base::env::SystemClock;
+use strongroom_base::id::Region;
 use strongroom_base::{Clock as _, Instant};
 use strongroom_credentials::remedies::{CHECK_CLOCKS, explain_request, is_about_time};
 use strongroom_credentials::selection::{Context, Selection, Source};
 use strongroom_credentials::settings::{PROCESS, Settings};
 use strongroom_credentials::variables::without_login;
-use strongroom_credentials::{Options, apply_proxy_variables, endpoint_at};
+use strongroom_credentials::{Options, apply_proxy_variables, endpoint_at, region_of};
 use strongroom_http_client::{Endpoint, KmsClient, RequestError, Service, TlsFault, Unreachable};
 use tokio::runtime::{Builder, Runtime};
 use zeroize::Zeroize as _;
@@ -101,20 +102,24 @@ impl Api {
         })
     }
 
-    /// Calls an operation that is safe to repeat.
+    /// Calls an operation that is safe to repeat. If `key` is an ARN, the call goes to its Region.
     pub(super) fn call<Output: Shape>(
         &self,
         service: Service,
         operation: &str,
+        key: Option<&str>,
         input: &impl Shape,
     ) -> Result<Output, Failure> {
         let input = shape::encode(input);
         let caller = self.caller(None)?;
-        let output = match self.send(&caller, service, operation, &input) {
+        let region = key.and_then(region_of);
+        let send = |caller: &Arc<Caller>| {
+            let region = region.as_ref().unwrap_or(&caller.settings.region);
+            self.send(caller, region, service, operation, &input)
+        };
+        let output = match send(&caller) {
             // The user may have logged in again, or a file may have a new access key or CA.
-            Err(failure) if failure.needs_new_settings => {
-                self.send(&self.caller(Some(&caller))?, service, operation, &input)
-            }
+            Err(failure) if failure.needs_new_settings => send(&self.caller(Some(&caller))?),
             output => output,
         };
         let mut output = output?;
@@ -147,12 +152,13 @@ impl Api {
     fn send(
         &self,
         caller: &Arc<Caller>,
+        region: &Region,
         service: Service,
         operation: &str,
         input: &[u8],
     ) -> Result<Vec<u8>, Failure> {
         host::without_sigpipe(|| {
-            let mut connection = self.connection(caller)?;
+            let mut connection = self.connection(caller, region)?;
             connection.client = connection.client.for_service(service);
             let call = connection.client.call(operation, input);
             let output = connection.driver.run(call);
@@ -166,15 +172,15 @@ impl Api {
         })
     }
 
-    fn connection(&self, caller: &Arc<Caller>) -> Result<Connection, Failure> {
+    fn connection(&self, caller: &Arc<Caller>, region: &Region) -> Result<Connection, Failure> {
         let now = SystemClock.monotonic();
         let mut idle = lock(&self.idle);
         idle.retain(|connection| {
             Arc::ptr_eq(&connection.caller, caller)
                 && now.since(connection.last_use) < IDLE_TIME_MAX
         });
-        if let Some(connection) = idle.pop() {
-            return Ok(connection);
+        if let Some(index) = idle.iter().rposition(|it| it.client.region() == region) {
+            return Ok(idle.remove(index));
         }
         drop(idle);
         let runtime = Builder::new_current_thread()
@@ -186,7 +192,7 @@ impl Api {
         Ok(Connection {
             client: KmsClient::new(
                 caller.endpoint.clone(),
-                caller.settings.region.clone(),
+                region.clone(),
                 Arc::clone(&caller.settings.credentials),
                 Arc::new(SystemClock),
             ),

@@ -63,7 +63,7 @@ impl Certificates {
         let Some(leaf) = self.0.iter().find(|found| found.spki == key.spki) else {
             return Vec::new();
         };
-        let own = leaf.attributes(key.id().as_bytes(), &key.label, TOKEN_USER);
+        let own = leaf.attributes(key.id.as_bytes(), &key.label, TOKEN_USER);
         let issuers = std::iter::successors(Some(leaf), |subject| self.issuer_of(subject));
         let issuers = issuers.take(CHAIN_LENGTH_MAX).skip(1).map(|issuer| {
             let id = sha256(&[&issuer.value]);

@@ -23,11 +23,14 @@ pub(super) const ALIAS_PREFIX: &str = "alias/";
 const ED25519: &[u8] = &[6, 3, 0x2b, 0x65, 0x70];
 
 /// The public facts about a key, under one of its names.
+#[derive(Clone)]
 pub(super) struct Key {
     pub(super) arn: String,
     /// The version that `spki` belongs to, if the key has several.
     pub(super) version: Option<Version>,
     pub(super) label: String,
+    /// The `CKA_ID` of its objects: the key ID, or `KEY-ID/LABEL` under a further label.
+    pub(super) id: String,
     pub(super) kind: Kind,
     /// The DER SubjectPublicKeyInfo.
     pub(super) spki: Vec<u8>,
@@ -78,7 +81,7 @@ impl Key {
             key_id: reference.into(),
             key_version: Version::CURRENT,
         };
-        match api.call(Service::KMS, "GetPublicKey", &request) {
+        match api.call(Service::KMS, "GetPublicKey", Some(reference), &request) {
             Ok(response) => {
                 let key = Self::new(response, label);
                 if key.is_none() {
@@ -99,9 +102,14 @@ impl Key {
         }
     }
 
-    /// Returns the key ID, whose text is the `CKA_ID` of its objects.
-    pub(super) fn id(&self) -> &str {
-        self.arn.rsplit('/').next().unwrap_or_default()
+    /// Returns a fetched key under a further label. Java pairs a key with its certificate by
+    /// `CKA_ID`, and would show only one of the labels that share an ID.
+    pub(super) fn with_further_label(&self, label: &str) -> Arc<Self> {
+        Arc::new(Self {
+            id: format!("{}/{label}", self.id),
+            label: label.to_owned(),
+            ..self.clone()
+        })
     }
 
     /// Returns the private and the public key.
@@ -148,8 +156,10 @@ impl Key {
             KeySpec::EccNistEdwards25519 => Kind::Ed25519,
             _ => return None,
         };
+        let arn = response.key_id?.as_str().to_owned();
         Some(Self {
-            arn: response.key_id?.as_str().to_owned(),
+            id: arn.rsplit('/').next()?.to_owned(),
+            arn,
             version: response.key_version,
             label: label.to_owned(),
             kind,
@@ -166,7 +176,7 @@ impl Key {
     fn attributes(&self, class: u64) -> AttributeSet {
         let mut set = AttributeSet::default();
         set.set_number(cka::CLASS, class);
-        set.set(cka::ID, self.id());
+        set.set(cka::ID, self.id.as_str());
         set.set(cka::LABEL, self.label.as_str());
         set.set(cka::PUBLIC_KEY_INFO, self.spki.as_slice());
         set.set_number(cka::KEY_GEN_MECHANISM, cka::UNAVAILABLE);

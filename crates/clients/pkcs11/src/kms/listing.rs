@@ -1,16 +1,16 @@
 //! Lists the keys for a search that names none: those that `allow` gave the caller and, with
 //! kms:ListKeys, the others that the caller may use. The server answers both questions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cryptoki_sys::CKR_DEVICE_ERROR;
 use strongroom_aws::kms::{DescribeKeyRequest, DescribeKeyResponse, KeyMetadata, KeyUsageType};
 use strongroom_aws::shape::Shape;
 use strongroom_aws::strongroom::{
-    ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, InventoryKey,
-    InventoryPageSize, KeyFilter, KeyFilterList, PermissionLevel, SearchKeysRequest,
-    SearchKeysResponse,
+    ActionList, AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, HeldPermission,
+    InventoryKey, InventoryPageSize, KeyFilter, KeyFilterList, ListOwnNamesRequest,
+    ListOwnNamesResponse, PermissionLevel, SearchKeysRequest, SearchKeysResponse, Text,
 };
 use strongroom_base::id::KeyId;
 use strongroom_http_client::Service;
@@ -34,22 +34,53 @@ const SPECS: [&str; 8] = [
     "ECC_NIST_EDWARDS25519",
 ];
 
-/// Returns the keys with these names. A key appears under each of its aliases that is named.
+/// The keys of a listing, each once under each of its labels.
+#[derive(Default)]
+struct Listing {
+    keys: Vec<Arc<Key>>,
+    /// By key ID, which the replicas of a key share.
+    labels: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Listing {
+    /// Fetches a key once, and adds it under those of `labels` that it does not have yet.
+    fn add(&mut self, api: &Api, reference: &str, labels: &[&str]) -> Result<()> {
+        let first = labels.first().copied().unwrap_or(reference);
+        let Some(key) = Key::fetch(api, reference, first)? else {
+            return Ok(());
+        };
+        let known = self.labels.entry(key.id.clone()).or_default();
+        for label in labels {
+            if known.insert((*label).to_owned()) {
+                self.keys.push(match known.len() {
+                    1 => Arc::clone(&key),
+                    _ => key.with_further_label(label),
+                });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the keys with these names. A key appears under each alias and ARN that is named.
 pub(super) fn named(api: &Api, names: &[String]) -> Result<Vec<Arc<Key>>> {
     if names.is_empty() {
         log::write(format_args!("{KEYS_VARIABLE} names no key"));
     }
-    let mut keys = Vec::new();
+    let mut listing = Listing::default();
     for name in names {
-        keys.extend(Key::fetch(api, &key::reference(name), label(name))?);
+        let mut labels = vec![label(name)];
+        labels.extend(name.starts_with("arn:").then_some(name.as_str()));
+        listing.add(api, &key::reference(name), &labels)?;
     }
-    Ok(keys)
+    Ok(listing.keys)
 }
 
-/// Returns the keys with which the caller may sign or decrypt, in the order of their labels.
+/// Returns the keys with which the caller may sign or decrypt, under each of their aliases, in the
+/// order of their labels.
 pub(super) fn usable(api: &Api) -> Result<Vec<Arc<Key>>> {
     let access = own_access(api)?;
-    let mut labels = BTreeMap::new();
+    let mut names = BTreeMap::new();
     for held in access.iter().flat_map(|access| &access.permissions.0) {
         let arn = held.pattern.as_str();
         let is_usable = held.kind == AssetType::Key
@@ -59,20 +90,26 @@ pub(super) fn usable(api: &Api) -> Result<Vec<Arc<Key>>> {
                 _ => false,
             };
         if is_usable {
-            labels.insert(arn.to_owned(), label(held.name.as_str()).to_owned());
+            names.insert(arn.to_owned(), names_of_given(api, held)?);
         }
     }
     if access.as_ref().is_some_and(may_list) {
         for entry in inventory(api)? {
-            if !labels.contains_key(entry.arn.as_str()) && may_use(api, &entry)? {
-                labels.insert(entry.arn.as_str().to_owned(), label_in(&entry).to_owned());
+            if !names.contains_key(entry.arn.as_str()) && may_use(api, &entry)? {
+                let all = names_in(&entry).map(str::to_owned).collect();
+                names.insert(entry.arn.as_str().to_owned(), all);
             }
         }
     }
-    let mut keys = Vec::new();
-    for (arn, label) in &labels {
-        keys.extend(Key::fetch(api, arn, label)?);
+    let mut listing = Listing::default();
+    for (arn, all) in &names {
+        listing.add(
+            api,
+            arn,
+            &Vec::from_iter(all.iter().map(|name| label(name))),
+        )?;
     }
+    let mut keys = listing.keys;
     if keys.is_empty() {
         log::write(format_args!(
             "found no key to use; an administrator can run `strongroom allow NAME --key KEY --sign`, \
@@ -97,7 +134,8 @@ pub(super) fn label_of(api: &Api, id: &KeyId) -> Result<String> {
     };
     let mut entries = page.iter().flat_map(|page| &page.keys.0);
     let entry = entries.find(|entry| entry.key_id.as_str() == id);
-    Ok(entry.map_or(id, label_in).to_owned())
+    let name = entry.and_then(|entry| names_in(entry).next());
+    Ok(name.map_or(id, label).to_owned())
 }
 
 /// Returns the label for an alias, a key ID or an ARN. An alias keeps its prefix if a search would
@@ -114,9 +152,28 @@ fn label(name: &str) -> &str {
         .unwrap_or(name)
 }
 
-fn label_in(entry: &InventoryKey) -> &str {
-    let alias = entry.aliases.as_ref().and_then(|all| all.0.first());
-    label(alias.unwrap_or(&entry.key_id).as_str())
+/// Returns the aliases of a key, or else its ID.
+fn names_in(entry: &InventoryKey) -> impl Iterator<Item = &str> {
+    let aliases = entry.aliases.as_ref().filter(|all| !all.0.is_empty());
+    let names = aliases.map_or(std::slice::from_ref(&entry.key_id), |all| all.0.as_slice());
+    names.iter().map(Text::as_str)
+}
+
+/// Returns the names of a key that `allow` gave the caller. The permission has only the first.
+fn names_of_given(api: &Api, held: &HeldPermission) -> Result<BTreeSet<String>> {
+    let request = ListOwnNamesRequest {
+        kind: AssetType::Key,
+        prefix: held.pattern.as_str().into(),
+        marker: None,
+        includes_planned_deletion: None,
+    };
+    let page: Option<ListOwnNamesResponse> =
+        ask(api, Service::STRONGROOM, "ListOwnNames", &request)?;
+    let aliases = page.iter().flat_map(|page| &page.names.0).map(Text::as_str);
+    Ok(aliases
+        .chain([held.name.as_str()])
+        .map(str::to_owned)
+        .collect())
 }
 
 fn own_access(api: &Api) -> Result<Option<DescribeOwnAccessResponse>> {
@@ -204,7 +261,7 @@ fn ask<Output: Shape>(
     operation: &str,
     request: &impl Shape,
 ) -> Result<Option<Output>> {
-    api.call(service, operation, request)
+    api.call(service, operation, None, request)
         .map(Some)
         .or_else(|failure| {
             failure.report("cannot list the keys");

@@ -30,7 +30,7 @@ use super::rights::Right;
 use crate::explain::Resource;
 use crate::permissions::may_on;
 use crate::question::text_list;
-use crate::search_keys::first_alias;
+use crate::search_keys::{alias_names, first_alias};
 use actions::OwnActions;
 
 const NAMES_PER_PAGE: usize = 100;
@@ -104,6 +104,13 @@ impl Operation for ListOwnNames {
         let (call, input) = (request.call(), request.input());
         let (kind, prefix) = (input.kind, input.prefix.as_str());
         aside().await;
+        if kind == AssetType::Key {
+            return Ok(ListOwnNamesResponse {
+                names: text_list(aliases_of_given_key(call, prefix)?),
+                next_marker: None,
+                planned_deletions: None,
+            });
+        }
         let rights = rights_on_prefix(call, kind, prefix)?;
         // The marker is the last name that was returned, so it reveals no other.
         let mut after = input.marker.as_ref().map_or("", Marker::as_str).to_owned();
@@ -178,7 +185,7 @@ fn rights_on_prefix(
     prefix: &str,
 ) -> Result<Vec<&'static Right>, Failure> {
     let mut rights = Vec::new();
-    if kind != AssetType::Key && prefix.ends_with("/*") && !prefix.starts_with("arn:") {
+    if prefix.ends_with("/*") && !prefix.starts_with("arn:") {
         let scope = Scope::named(call, kind, prefix)?;
         for Given { permission, .. } in given_to_caller(call)? {
             if permission.right.kind == kind && permission.pattern == scope.pattern {
@@ -189,10 +196,30 @@ fn rights_on_prefix(
             return Ok(rights);
         }
     }
-    Err(refuse_with(
+    Err(not_given())
+}
+
+/// Returns the aliases of the key with this ARN. The denial is the same whether or not it exists.
+fn aliases_of_given_key(call: &Call<'_>, arn: &str) -> Result<Vec<String>, Failure> {
+    for Given { permission, .. } in given_to_caller(call)? {
+        if permission.right.kind == AssetType::Key
+            && permission.pattern == arn
+            && permission.region() == call.region.as_str()
+            && let Some(scope) = Scope::if_valid(call, AssetType::Key, arn)?
+            && is_usable(call, &scope, &[permission.right])?
+            && let Some(Resource::Key(key, _)) = scope.assets.first().map(|asset| &asset.resource)
+        {
+            return alias_names(call, &key.name);
+        }
+    }
+    Err(not_given())
+}
+
+fn not_given() -> Failure {
+    refuse_with(
         KmsException::AccessDenied,
         "You have no access to this prefix. DescribeOwnAccess lists those that you were given.",
-    ))
+    )
 }
 
 /// Returns whether `permissions` let the caller use every secret in `folder`. Only a permission on

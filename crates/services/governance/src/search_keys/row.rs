@@ -60,9 +60,17 @@ pub(super) fn text_bytes(row: &InventoryKey) -> usize {
 
 /// Returns the alias by which lists and reports name a key.
 pub(crate) fn first_alias(call: &Call<'_>, key: &KeyName) -> Result<Option<String>, Failure> {
+    Ok(alias_names(call, key)?.into_iter().min())
+}
+
+pub(crate) fn alias_names(call: &Call<'_>, key: &KeyName) -> Result<Vec<String>, Failure> {
     let records = &call.core.records;
     let aliases = records.list_key_aliases(key, None, ALIASES_PER_KEY_MAX)?;
-    Ok(aliases.records.into_iter().map(|alias| alias.name).min())
+    Ok(aliases
+        .records
+        .into_iter()
+        .map(|alias| alias.name)
+        .collect())
 }
 
 async fn aliases(call: &Call<'_>, key: &Key) -> Result<TextList, Failure> {
