@@ -29,6 +29,8 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 const PROCESS_POLL_PAUSE: Duration = Duration::from_millis(5);
 const CHAIN_LENGTH_MAX: usize = 32;
+/// The section whose settings apply to all others of its file.
+const SHARED_SECTION: &str = "DEFAULT";
 const TOKEN_FILE: &str = "web_identity_token_file";
 /// Ignoring one of these would make the calls as another principal than the AWS CLI does.
 const UNSUPPORTED: [&str; 3] = ["sso_session", "sso_start_url", "login_session"];
@@ -54,12 +56,10 @@ struct ProcessOutput {
 
 impl Profile {
     pub fn load(name: &str) -> Result<Self, BoxError> {
-        let mut config = read(CONFIG_FILE)?;
-        let mut credentials = read(CREDENTIALS_FILE)?;
+        let config = read(CONFIG_FILE)?;
         let sections = [
-            config.remove("default").filter(|_| name == "default"),
-            config.remove(&format!("profile {name}")),
-            credentials.remove(name),
+            settings_of(&config, &config_section("profile", name)),
+            settings_of(&read(CREDENTIALS_FILE)?, name),
         ];
         if sections.iter().all(Option::is_none) {
             if variable(IGNORE_LOGIN).is_some() {
@@ -73,18 +73,27 @@ impl Profile {
         }
         let settings: Section = sections.into_iter().flatten().flatten().collect();
         let services = match settings.get("services") {
-            Some(services) => config
-                .remove(&format!("services {services}"))
+            Some(services) => settings_of(&config, &config_section("services", services))
                 .ok_or_else(|| {
                     format!("the [services] section of the profile {name} is missing")
                 })?,
             None => Section::new(),
         };
-        Ok(Self {
+        let profile = Self {
             name: name.to_owned(),
             settings,
             services,
-        })
+        };
+        // The calls of such a profile would go to AWS.
+        let hides_endpoint = |value: &String| value.contains("\nendpoint_url");
+        if profile.endpoint("kms").is_none() && profile.settings.values().any(hides_endpoint) {
+            return Err(format!(
+                "endpoint_url in the profile {name} is indented, so it is part of the setting above \
+                 it\n  remove the indentation"
+            )
+            .into());
+        }
+        Ok(profile)
     }
 
     /// Returns the endpoint for a service ID such as `kms`.
@@ -331,50 +340,92 @@ pub fn read(file: [&str; 2]) -> Result<BTreeMap<String, Section>, BoxError> {
     let Some(path) = path.filter(|path| path.try_exists().unwrap_or(true)) else {
         return Ok(BTreeMap::new());
     };
-    parse(&documents::read_text(&path, FILE_BYTES_MAX)?).map_err(|line| {
+    parse(&documents::read_text(&path, FILE_BYTES_MAX)?, file).map_err(|line| {
         FileFault::new(&path, "expected [section], or name = value below one")
             .at_line(line)
             .into()
     })
 }
 
-/// Returns the sections, or the number of an invalid line. Unlike in other INI files, a setting
-/// that is indented below another belongs to it, and `#` in a value starts no comment.
-pub fn parse(text: &str) -> Result<BTreeMap<String, Section>, usize> {
+/// Returns the sections, or the number of an invalid line, by the rules of botocore. A line that is
+/// indented below a setting continues its value, or is a nested setting if that value is empty.
+/// `#` in a value starts no comment.
+pub fn parse(text: &str, file: [&str; 2]) -> Result<BTreeMap<String, Section>, usize> {
     let mut sections = BTreeMap::<String, Section>::new();
-    let mut section = None;
-    let mut parent: Option<(usize, String)> = None;
-    for (number, line) in (1_usize..).zip(text.lines()) {
-        let indent = line.len() - line.trim_start().len();
+    let mut headers = BTreeMap::new();
+    let mut section: Option<&mut Section> = None;
+    let mut previous: Option<(usize, String)> = None;
+    let lines = (1_usize..).zip(text.lines());
+    let lines = lines.flat_map(|(number, line)| line.split('\r').map(move |part| (number, part)));
+    for (number, line) in lines {
+        let indent = line.chars().take_while(|it| it.is_whitespace()).count();
         let line = line.trim();
         if line.is_empty() || line.starts_with(['#', ';']) {
             continue;
         }
-        if line.starts_with('[') {
-            section = Some(
-                sections
-                    .entry(section_name(line).ok_or(number)?)
-                    .or_default(),
-            );
-            parent = None;
-            continue;
+        if let Some((_, parent)) = previous.as_ref().filter(|(outer, _)| indent > *outer) {
+            let settings = section.as_mut().ok_or(number)?;
+            if let Some(value) = settings.get_mut(parent).filter(|value| !value.is_empty()) {
+                value.extend(["\n", line]);
+            } else {
+                let (name, value) = line.split_once('=').ok_or(number)?;
+                let name = format!("{parent}.{}", name.trim().to_ascii_lowercase());
+                settings.insert(name, value.trim().to_owned());
+            }
+        } else if let Some(name) = section_name(line, file) {
+            let settings = sections.entry(name.clone()).or_default();
+            // Another spelling of a name replaces the section, whereas the same one continues it.
+            if headers.insert(name, header(line)) != Some(header(line)) {
+                settings.clear();
+            }
+            section = Some(settings);
+            previous = None;
+        } else {
+            let (name, value) = line.split_once(['=', ':']).ok_or(number)?;
+            let name = name.trim().to_ascii_lowercase();
+            let settings = section.as_mut().ok_or(number)?;
+            settings.insert(name.clone(), value.trim().to_owned());
+            previous = Some((indent, name));
         }
-        let (name, value) = line.split_once(['=', ':']).ok_or(number)?;
-        let mut name = name.trim().to_ascii_lowercase();
-        match &parent {
-            Some((outer, parent)) if indent > *outer => name = format!("{parent}.{name}"),
-            _ => parent = value.is_empty().then(|| (indent, name.clone())),
-        }
-        section
-            .as_mut()
-            .ok_or(number)?
-            .insert(name, value.trim().to_owned());
     }
     Ok(sections)
 }
 
-/// Returns the name in a line such as `[profile "a"] # comment`.
-pub fn section_name(line: &str) -> Option<String> {
-    let (name, _) = line.strip_prefix('[')?.split_once(']')?;
-    Some(shlex::split(name)?.join(" "))
+/// Returns the name in a line such as `[profile "a"] # comment`. Quotes count only in the profiles
+/// and services of [`CONFIG_FILE`]. Its unrelated sections keep their brackets, so that they
+/// cannot be taken for those.
+pub fn section_name(line: &str, file: [&str; 2]) -> Option<String> {
+    let header = header(line)?;
+    if file == CREDENTIALS_FILE || ["default", SHARED_SECTION].contains(&header) {
+        return Some(header.to_owned());
+    }
+    let mut kinds = ["profile", "services"].into_iter();
+    let kind = kinds.find(|kind| header.starts_with(*kind));
+    // `shlex` would take `#` for the start of a comment.
+    let words = shlex::split(&header.replace('#', "\0"));
+    Some(match (kind, words.as_deref()) {
+        (Some(kind), Some([_, name])) => config_section(kind, &name.replace('\0', "#")),
+        _ => format!("[{header}]"),
+    })
+}
+
+fn header(line: &str) -> Option<&str> {
+    let (text, _) = line.strip_prefix('[')?.rsplit_once(']')?;
+    (!text.is_empty()).then_some(text)
+}
+
+fn config_section(kind: &str, name: &str) -> String {
+    match (kind, name) {
+        ("profile", "default") => name.to_owned(),
+        _ => format!("{kind} {name}"),
+    }
+}
+
+/// Returns the settings of a section, with those that it takes from [`SHARED_SECTION`].
+fn settings_of(sections: &BTreeMap<String, Section>, name: &str) -> Option<Section> {
+    let own = sections.get(name).filter(|_| name != SHARED_SECTION)?;
+    let mut settings = sections.get(SHARED_SECTION).cloned().unwrap_or_default();
+    settings.retain(|setting, _| !own.contains_key(setting.split('.').next().unwrap_or_default()));
+    settings.extend(own.clone());
+    Some(settings)
 }

@@ -1,7 +1,7 @@
 //! The endpoint, Region and credentials of the selected server.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use strongroom_base::id::Region;
 use strongroom_base::{Secret, input};
@@ -12,8 +12,8 @@ use super::selection::{Context, Selection, Source};
 use super::sts::Sts;
 use super::token::{TokenFile, TokenSource};
 use super::variables::{
-    ACCESS_KEY_ID, DEVELOPMENT, PROFILE, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE, credentials,
-    left_by_development, variable, without_login,
+    ACCESS_KEY_ID, DEVELOPMENT, PROFILE, REGION, ROLE_ARN, SECRET_ACCESS_KEY, TOKEN_FILE,
+    credentials, left_by_development, variable, without_login,
 };
 use super::{Options, aws, github, remedies};
 use crate::login::Login;
@@ -130,6 +130,7 @@ impl Settings {
             source,
         } = Selection::find(api, context)?;
         let (identity, source) = authenticate(source, endpoint.as_deref(), context)?;
+        let is_region_implicit = api.region.is_none() && default_region.is_none();
         let region = match region {
             // Not quoted: where a file of variables lost its line breaks, the next one is in it, and may be a secret.
             Some(region) => input::region(&region).map_err(|_| {
@@ -137,6 +138,9 @@ impl Settings {
             })?,
             None => default_region.ok_or("no Region is set; pass --region or set AWS_REGION")?,
         };
+        if let Some(profile) = api.profile.as_deref().filter(|_| is_region_implicit) {
+            warn_of_overruled_region(profile, &region, context);
+        }
         let (ca, expires) = (trusted(api, ca)?, identity.expires());
         let (credentials, access_key): (Arc<dyn CredentialSource>, _) = match identity {
             Identity::Key(key) => {
@@ -173,6 +177,23 @@ impl Settings {
             .clone()
             .or_else(|| aws::url(self.service, region));
         Ok(url.ok_or("no KMS endpoint is known for this Region; pass --endpoint-url")?)
+    }
+}
+
+/// The Region of `--profile` takes precedence over the variables, unlike in the AWS CLI.
+fn warn_of_overruled_region(profile: &str, chosen: &Region, context: &Context<'_>) {
+    static WARNING: Once = Once::new();
+    let named = REGION.into_iter().find_map(|name| {
+        let region = input::region(&(context.variable)(name)?).ok()?;
+        Some((name, region))
+    });
+    if let Some((name, other)) = named.filter(|(_, region)| region != chosen) {
+        WARNING.call_once(|| {
+            output::note(&printable(&format!(
+                "strongroom: warning: using {chosen}, the Region of the profile {profile}, but the \
+                 AWS CLI prefers {name}={other}; unset it, or pass --region"
+            )));
+        });
     }
 }
 

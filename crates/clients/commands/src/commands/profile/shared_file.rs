@@ -27,7 +27,8 @@ pub(super) struct SharedFile {
     path: PathBuf,
     text: Secret<String>,
     sections: BTreeMap<String, Section>,
-    has_keys: bool,
+    /// [`CONFIG_FILE`] or [`CREDENTIALS_FILE`].
+    kind: [&'static str; 2],
 }
 
 /// The next content of a file, unless it stays as it is.
@@ -61,7 +62,7 @@ impl SharedFile {
         }
     }
 
-    fn open(file: [&str; 2]) -> Result<Self, BoxError> {
+    fn open(file: [&'static str; 2]) -> Result<Self, BoxError> {
         let named = named_path(file)?;
         // This also limits its size.
         let sections = profile::read(file)?;
@@ -80,28 +81,33 @@ impl SharedFile {
             path,
             text: Secret::new(text),
             sections,
-            has_keys: file == CREDENTIALS_FILE,
+            kind: file,
         })
     }
 
     /// Returns whether the file has one of the sections in `text`, with other settings.
     pub(super) fn contradicts(&self, text: &str) -> bool {
-        let mut wanted = parse(text).into_iter().flatten();
+        let mut wanted = parse(text, self.kind).into_iter().flatten();
         wanted.any(|(name, section)| self.sections.get(&name).is_some_and(|own| *own != section))
     }
 
     /// Writes the file with `text` in place of the sections `names`, under a temporary name.
     pub(super) fn draft(&self, names: &[impl AsRef<str>], text: &str) -> Result<Change, BoxError> {
         let names = Vec::from_iter(names.iter().map(AsRef::as_ref));
-        let changed = Secret::new(replace(self.text.expose(), &names, text));
+        let changed = Secret::new(replace(self.text.expose(), &names, text, self.kind));
         if changed.expose() == self.text.expose() {
             return Ok(Change(None));
         }
         let mut expected = self.sections.clone();
         expected.retain(|name, _| !names.contains(&name.as_str()));
-        expected.extend(parse(text).into_iter().flatten());
-        if parse(changed.expose().trim_start_matches(BYTE_ORDER_MARK)) != Ok(expected) {
-            let fault = "the change would affect other profiles; end each line with LF or CRLF";
+        expected.extend(parse(text, self.kind).into_iter().flatten());
+        if parse(
+            changed.expose().trim_start_matches(BYTE_ORDER_MARK),
+            self.kind,
+        ) != Ok(expected)
+        {
+            let fault = "the change would affect other profiles; end each line with LF or CRLF, \
+                         and indent no [section]";
             return Err(FileFault::new(&self.path, fault).into());
         }
         let draft = self.write(changed.expose());
@@ -114,10 +120,12 @@ impl SharedFile {
         // With a fixed name, the next command removes the draft of one that was killed.
         let mut draft = Draft::at(files::with_ending(&self.path, DRAFT_ENDING), &self.path)?;
         match File::open(&self.path) {
-            Ok(file) if self.has_keys && !platform::is_private(&file)? => output::note(&format!(
-                "strongroom: warning: others can use {}, but only you can use its replacement",
-                self.path.display()
-            )),
+            Ok(file) if self.kind == CREDENTIALS_FILE && !platform::is_private(&file)? => {
+                output::note(&format!(
+                    "strongroom: warning: others can use {}, but only you can use its replacement",
+                    self.path.display()
+                ))
+            }
             Ok(_) => platform::copy_access(&self.path, &mut draft)?,
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -149,7 +157,7 @@ fn named_path(file: [&str; 2]) -> Result<PathBuf, BoxError> {
 
 /// Returns `old` with `new` in place of the first of the sections `names`, or at its end. The
 /// comments of those sections stay, because the last ones often describe the next section.
-fn replace(old: &str, names: &[&str], new: &str) -> String {
+fn replace(old: &str, names: &[&str], new: &str, file: [&str; 2]) -> String {
     let ending = if old.contains("\r\n") { "\r\n" } else { "\n" };
     let mut new = Some(new.replace('\n', ending)).filter(|new| !new.is_empty());
     let body = old.trim_start_matches(BYTE_ORDER_MARK);
@@ -157,7 +165,7 @@ fn replace(old: &str, names: &[&str], new: &str) -> String {
     let (mut is_replaced, mut follows_replaced) = (false, false);
     for line in body.split_inclusive('\n') {
         let content = line.trim();
-        if let Some(name) = section_name(content) {
+        if let Some(name) = section_name(content, file) {
             follows_replaced = is_replaced;
             is_replaced = names.contains(&name.as_str());
         }

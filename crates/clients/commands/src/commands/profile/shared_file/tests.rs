@@ -1,4 +1,4 @@
-use super::replace;
+use super::{CREDENTIALS_FILE, replace};
 
 #[test]
 fn only_the_named_sections_change() {
@@ -9,7 +9,7 @@ fn only_the_named_sections_change() {
         ("[b]\r\n\r\n", new, "[b]\r\n\r\n[a]\r\nk = new\r\n"),
         ("\u{feff}[a]\nk = old\n", new, "\u{feff}[a]\nk = new\n"),
         (
-            "# one\n[ a ]\nk =\n  n = 1\n\n; two\n[ab]\nk = ab\n[a]\nrole = r\n",
+            "# one\n[a]\nk =\n  n = 1\n\n; two\n[ab]\nk = ab\n[a]\nrole = r\n",
             new,
             "# one\n[a]\nk = new\n\n; two\n[ab]\nk = ab\n",
         ),
@@ -17,6 +17,10 @@ fn only_the_named_sections_change() {
         ("[a]\nk = old\n# of b\n[b]\n", "", "# of b\n[b]\n"),
         ("[b]", "", "[b]"),
     ] {
-        assert_eq!(replace(old, &["a"], new), expected, "{old:?}");
+        assert_eq!(
+            replace(old, &["a"], new, CREDENTIALS_FILE),
+            expected,
+            "{old:?}"
+        );
     }
 }
