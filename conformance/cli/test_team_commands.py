@@ -365,16 +365,19 @@ def test_replacing_both_of_your_own_keys_does_not_lock_you_out(me: Workstation, 
     me.run("whoami", **settings(me))
 
 
+NAMES = "--github a/b --without-ids"
+
+
 @pytest.mark.parametrize(
     ("options", "claim", "trusted", "stranger"),
     [
         ("--kubernetes shop/orders", "subject", "system:serviceaccount:shop:orders", "system:serviceaccount:shop:web"),
-        ("--github a/b --branch main", "subject", "repo:a/b:ref:refs/heads/main", "repo:a/b:ref:refs/heads/main2"),
-        ("--github a/b --tag v1", "subject", "repo:a/b:ref:refs/tags/v1", "repo:a/b:ref:refs/heads/v1"),
-        ("--github a/b --branch refs/tags/v1", "subject", "repo:a/b:ref:refs/tags/v1", "repo:a/b:ref:refs/tags/v10"),
-        ("--github a/b --tag v*", "subject", "repo:a/b:ref:refs/tags/v1.2", "repo:a/b:ref:refs/tags/test"),
-        ("--github a/b --tag ${x}*", "subject", "repo:a/b:ref:refs/tags/${x}1", "repo:a/b:ref:refs/tags/1"),
-        ("--github a/b --environment eu:1", "subject", "repo:a/b:environment:eu%3A1", "repo:a/b:environment:eu"),
+        (f"{NAMES} --branch main", "subject", "repo:a/b:ref:refs/heads/main", "repo:a/b:ref:refs/heads/main2"),
+        (f"{NAMES} --tag v1", "subject", "repo:a/b:ref:refs/tags/v1", "repo:a/b:ref:refs/heads/v1"),
+        (f"{NAMES} --branch refs/tags/v1", "subject", "repo:a/b:ref:refs/tags/v1", "repo:a/b:ref:refs/tags/v10"),
+        (f"{NAMES} --tag v*", "subject", "repo:a/b:ref:refs/tags/v1.2", "repo:a/b:ref:refs/tags/test"),
+        (NAMES + " --tag ${x}*", "subject", "repo:a/b:ref:refs/tags/${x}1", "repo:a/b:ref:refs/tags/1"),
+        (f"{NAMES} --environment eu:1", "subject", "repo:a/b:environment:eu%3A1", "repo:a/b:environment:eu"),
         ("--github a@1/b@2 --tag *", "subject", "repo:a@1/b@2:ref:refs/tags/v1", "repo:a@1/b@3:ref:refs/tags/v1"),
         ("--group '*${x}é'", "groups", ["staff", "*${x}é"], ["staff"]),
     ],
@@ -409,12 +412,19 @@ def test_a_github_role_refuses_what_cannot_match_and_explains_ids(me: Workstatio
         ("--tag refs/heads/main", "one tag"),
         ("--environment prod*", "without wildcards"),
     ]:
-        assert cause in me.refused(f"{add} deploy --github a/b {options}")
+        assert cause in me.refused(f"{add} deploy --github a@1/b@2 {options}")
+    for repository, cause in [
+        ("a/b", "gh api repos/a/b --jq"),
+        ("a/b", "add --without-ids"),
+        ("a@1/b", "IDs of both"),
+        ("a@ID/b@ID", "IDs of both"),
+        ("a@1/b@2 --without-ids", "named with IDs"),
+    ]:
+        assert cause in me.refused(f"{add} deploy --github {repository} --branch main")
+    assert "cannot be used with" in me.refused(f"{add} deploy --kubernetes a/b --without-ids")
     assert "cannot be used with" in me.refused(f"{add} deploy --kubernetes a/b --tag v1")
     assert me.json("role list") == []
-    notes = me.notes(f"{add} names --github a/b --tag v*")
-    assert "repo:a/b:ref:refs/tags/v*" in notes and "OWNER@ID/REPOSITORY@ID" in notes
-    assert "@ID" not in me.notes(f"{add} ids --github a@1/b@2 --environment production")
+    assert "repo:a/b:ref:refs/tags/v*" in me.notes(f"{add} names {NAMES} --tag v*")
 
 
 def test_saving_a_key_policy_warns_of_an_unknown_action(me: Workstation) -> None:

@@ -215,6 +215,6 @@ def test_a_job_that_cannot_sign_in_learns_why(job: Job, github: GitHub, monkeypa
     assert "set AWS_ENDPOINT_URL" in job.run("! strongroom whoami", AWS_ENDPOINT_URL="")
     assert ":user/dave" in job.run(". ./dave.env; strongroom whoami")
     assert github.requests == before
-    for subject in ["repo:acme/shop:pull_request", "repo:acme@1/shop@2:ref:refs/heads/main"]:
+    for subject in ["repo:acme@123/shop@456:pull_request", "repo:acme@123/shop@2:ref:refs/heads/main"]:
         monkeypatch.setattr(github, "subject", subject)
         assert f'sub = "{subject}"' in job.run("! strongroom whoami")

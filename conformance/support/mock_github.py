@@ -16,7 +16,7 @@ CREDENTIAL = "credential-of-the-job"
 class GitHub(ThreadingHTTPServer):
     def __init__(self, issuer: mock_issuer.Issuer) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
-        self.issuer, self.subject, self.requests = issuer, "repo:acme/shop:ref:refs/heads/main", 0
+        self.issuer, self.subject, self.requests = issuer, "repo:acme@123/shop@456:ref:refs/heads/main", 0
         issuer.metadata["issuer"] = ISSUER
         self.discovery_url = f"http://{issuer.host}{mock_issuer.METADATA}"
         # Those of a step with `id-token: write`.

@@ -171,7 +171,7 @@ fn next_step(issuer: &str, has_fixed_keys: bool) -> String {
         false => "",
     };
     let trust = match issuer {
-        GITHUB => "--github OWNER/REPOSITORY --branch main".to_owned(),
+        GITHUB => "--github OWNER@ID/NAME@ID --branch main".to_owned(),
         _ => format!("--kubernetes NAMESPACE/ACCOUNT --provider {issuer}"),
     };
     format!("{renewal}Next, create a role:\n  strongroom role add NAME {trust}")

@@ -143,7 +143,7 @@ pub enum Command {
     /// Add, list and remove roles for workloads and single sign-on
     #[command(after_help = help::examples(&[
         "strongroom role add orders --kubernetes shop/orders",
-        "strongroom role add deploy --github acme/shop --branch main",
+        "strongroom role add deploy --github acme@123/shop@456 --branch main",
     ]))]
     Role(access_control::principals::Role),
     /// Give access to keys, secrets or parameters

@@ -15,6 +15,7 @@ use super::{call, note, say, texts, to_json};
 use crate::api_client::{Api, ApiClient, unexpected};
 use crate::commands::audit::source;
 use crate::input::identifier;
+use crate::shell::quoted;
 use crate::table::table;
 use crate::{BoxError, output};
 
@@ -125,8 +126,11 @@ struct Trust {
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = identifier)]
     kubernetes: Option<String>,
     /// Trust the GitHub Actions of this repository
-    #[arg(long, value_name = "OWNER/REPOSITORY", value_parser = identifier, requires = "workflows")]
+    #[arg(long, value_name = "OWNER@ID/NAME@ID", value_parser = identifier, requires = "workflows")]
     github: Option<String>,
+    /// The repository's tokens name it as OWNER/NAME, as before July 15, 2026
+    #[arg(long, conflicts_with_all = ["kubernetes", "group"])]
+    without_ids: bool,
     /// The branch whose workflows are trusted
     #[arg(long, value_parser = identifier)]
     branch: Option<String>,
@@ -224,10 +228,9 @@ pub(crate) fn role(Role { action }: &Role) -> Result<(), BoxError> {
             let environment = trust.environment.as_ref();
             let environment = environment.map(|name| format!("environment:{name}"));
             let workflows = trust.branch.clone().or(tag).or(environment);
-            let lacks_ids = trust
-                .github
-                .as_ref()
-                .is_some_and(|name| !name.contains('@'));
+            if let Some(repository) = &trust.github {
+                check_repository(repository, trust.without_ids)?;
+            }
             let trust = RoleTrust {
                 provider: trust.provider.as_deref().map(Into::into),
                 service_account: trust.kubernetes.as_deref().map(Into::into),
@@ -242,16 +245,42 @@ pub(crate) fn role(Role { action }: &Role) -> Result<(), BoxError> {
                 Some(trust),
             )?;
             texts(&added.trusts).for_each(|trusted| note(&format!("The role trusts {trusted}.")));
-            if lacks_ids {
-                note(
-                    "If the `sub` of this repository's tokens has IDs, the role refuses them; then name it as OWNER@ID/REPOSITORY@ID.",
-                );
-            }
             say(added.arn.as_str())
         }
         RoleAction::List(arguments) => arguments.print(HolderType::Role),
         RoleAction::EndSessions(arguments) => sessions::run(HolderType::Role, arguments),
         RoleAction::Remove(arguments) => removal::run(HolderType::Role, arguments),
+    }
+}
+
+/// Refuses a name that may not be the one in the `sub` of the repository's tokens (GitHub Docs,
+/// "OpenID Connect reference", "Immutable subject claims"). Trusting any IDs instead would admit
+/// whoever takes the name over.
+pub(crate) fn check_repository(repository: &str, is_without_ids: bool) -> Result<(), BoxError> {
+    let has_id = |part: &str| {
+        part.split_once('@')
+            .is_some_and(|(_, id)| id.parse::<u64>().is_ok())
+    };
+    match (repository.contains('@'), is_without_ids) {
+        (false, true) => Ok(()),
+        (true, false) if repository.split('/').all(has_id) => Ok(()),
+        (true, false) => {
+            Err("--github needs the numeric IDs of both names, as in acme@123/shop@456".into())
+        }
+        (true, true) => {
+            Err("the repository is named with IDs; remove them, or --without-ids".into())
+        }
+        (false, false) => {
+            let path = quoted(&format!("repos/{repository}"));
+            let query = r#"'"\(.owner.login)@\(.owner.id)/\(.name)@\(.id)"'"#;
+            Err(format!(
+                "the role would admit no job if the repository was created, renamed or transferred \
+                 since July 15, 2026, or uses immutable subject claims\n  \
+                 for such a repository, give --github the name that this prints: gh api {path} --jq {query}\n  \
+                 for any other, and on GitHub Enterprise Server, add --without-ids"
+            )
+            .into())
+        }
     }
 }
 

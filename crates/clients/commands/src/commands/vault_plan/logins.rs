@@ -8,6 +8,7 @@ use super::engines::mounts;
 use super::identities::{self, Identities};
 use super::{Plan, Step, is_plain, texts};
 use crate::BoxError;
+use crate::commands::access_control::principals::check_repository;
 use crate::json::{member, text};
 use crate::shell::quoted;
 use crate::vault::Client;
@@ -281,7 +282,10 @@ fn subject(source: &Value, issuer: &str) -> Option<String> {
                 "environment" => "environment",
                 _ => return None,
             };
-            Some(format!("--github {repository} --{option} {name}"))
+            let is_without_ids = !repository.contains('@');
+            check_repository(repository, is_without_ids).ok()?;
+            let form = if is_without_ids { " --without-ids" } else { "" };
+            Some(format!("--github {repository}{form} --{option} {name}"))
         }
         _ => None,
     }
