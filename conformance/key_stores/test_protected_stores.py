@@ -9,7 +9,7 @@ from approvers import DEVELOPMENT_ROOT, Approvers, awaited, request_in
 from botocore.exceptions import ClientError
 from cluster import PASSWORD, ZONES, Cluster, until
 from key_store_server import KeyStoreServer
-from key_stores import as_kmsuser, reset_kmsuser
+from key_stores import KMSUSER, as_kmsuser
 from pages import block
 
 
@@ -63,33 +63,49 @@ def test_the_port_of_a_protected_cluster_destroys_no_key(server: KeyStoreServer,
     ciphertext = store.kms.encrypt(KeyId=kept, Plaintext=b"kept")["CiphertextBlob"]
     set_policy = ("cluster", "lockout-policy", "--set", "zeroize")
     cluster.command(*set_policy, **cluster.admin)
-    approvers.run(server.endpoint, "key", "protect", "--cluster", cluster.id)
-    approvers.run(server.endpoint, "key", "protect", kept)
+    run = partial(approvers.run, server.endpoint, "key")
+    run("protect", "--cluster", cluster.id)
+    run("protect", kept)
+
+    # The store loses its password, and the approvers allow the repair.
+    store.disconnect()
+    lose_password = partial(store.update, KeyStorePassword="not-the-password")
+    approvers.sign(server.endpoint, awaited(lose_password))
+    lose_password()
+    store.connect("INVALID_CREDENTIALS")
+    for resource in ((kept,), ("--cluster", cluster.id)):
+        approvers.sign(server.endpoint, request_in(run("unprotect", *resource, status=1)))
+        run("unprotect", *resource)
+    reset = ("user", "change-password", *KMSUSER, "--password", PASSWORD)
 
     # Each HSM learns of the protection at its start, and later within a second.
-    def is_policy_refused() -> bool:
+    def is_reset() -> bool:
         environment = {"STRONGROOM_PKCS11": cluster.configuration, **cluster.admin}
-        done = subprocess.run(
-            [server.program, "cloudhsm", *set_policy], env=environment, capture_output=True, check=False
-        )
-        return b"is protected" in done.stdout
+        done = subprocess.run([server.program, "cloudhsm", *reset], env=environment, capture_output=True, check=False)
+        return done.returncode == 0
 
-    until(is_policy_refused, bool)
+    until(is_reset, bool)
+    run("protect", "--cluster", cluster.id)
+    run("protect", kept)
     server.stop()
     server.start()
     cluster.wait("ACTIVE", len(ZONES))
-    assert "is protected" in cluster.refusal("cluster", "zeroize", "--confirm", **cluster.admin)
+    for command in (set_policy, ("cluster", "zeroize", "--confirm")):
+        assert "is protected" in cluster.refusal(*command, **cluster.admin)
+    assert "Only the key store" in cluster.refusal(*reset, **cluster.admin)
+    key = ("--filter", f"attr.label={kept}")
+    for words in (
+        ("delete", *key),
+        ("set-attribute", *key, "--name", "decrypt", "--value", "false"),
+        ("share", *key, "--username", "alice", "--role", "crypto-user"),
+    ):
+        assert "protected cluster" in cluster.refusal("key", *words, **as_kmsuser())
 
+    # The store itself still replaces the password, and deletes its keys.
+    store.reconnect(KeyStorePassword=PASSWORD)
     store.kms.schedule_key_deletion(KeyId=deleted, PendingWindowInDays=7)
     server.control("POST", "clock", {"advance": "8d"})
     until(server.events, lambda events: "CN_DESTROY_OBJECT" in str(events))
-    store.disconnect()
-    reset_kmsuser(cluster)
-    key = ("--filter", f"attr.label={kept}")
-    for words in (("delete", *key), ("set-attribute", *key, "--name", "decrypt", "--value", "false")):
-        assert "protected cluster" in cluster.refusal("key", *words, **as_kmsuser())
-    store.connect("INVALID_CREDENTIALS")
-    store.reconnect(KeyStorePassword=PASSWORD)
 
     for _ in range(5):
         cluster.refusal("key", "list", CLOUDHSM_ROLE="admin", CLOUDHSM_PIN="admin:a wrong password")

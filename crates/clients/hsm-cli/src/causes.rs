@@ -10,8 +10,7 @@ pub(super) const FIPS_MECHANISM: &str = "The cluster's FIPS mode or the key's ru
 
 /// Why admins must approve a command for which the policies ask for no approval.
 pub(super) const KEY_QUORUM: &str = "Quorum approval is required for this operation, because it \
-    could defeat the quorum of a key or the cluster's protection: two admins with registered keys \
-    must approve";
+    could defeat the quorum of a key: two admins with registered keys must approve";
 
 /// Returns the cause and remedy of `code` if they are specific to the command `C`.
 pub(super) fn find<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
@@ -75,7 +74,10 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "The cluster has 1,024 users, or the HSM is out of memory: delete users or keys"
         }
         (api::DeleteUser::NUMBER, ErrorCode::ActionProhibited) => {
-            "The user still owns keys or other objects: to keep them, give the account to a successor with user change-password and a new signing key, which two admins approve if a key has a quorum; otherwise delete them first"
+            "The user still owns keys or other objects: to keep them, give the account to a successor with user change-password and a new signing key, which two admins approve if a key has a quorum; otherwise delete them first. The kmsuser of a protected cluster cannot be deleted"
+        }
+        (api::ChangePassword::NUMBER | api::SetMfaKey::NUMBER, ErrorCode::ActionProhibited) => {
+            "Only the key store can change kmsuser in a protected cluster: first run `strongroom key unprotect --cluster ID`"
         }
         (
             api::DeleteUser::NUMBER
@@ -86,10 +88,10 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             ErrorCode::ArgumentsBad,
         ) => "There is no such user with this role: see user list",
         (api::DeleteUser::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum, which is at least two while a key has one or the cluster is protected; for a crypto user, have its shared keys shared with another user first"
+            "Too few admins or key users would be left for a quorum: for an admin, register another admin's key or lower the quorum, which is at least two while a key has one; for a crypto user, have its shared keys shared with another user first"
         }
         (api::SetMfaKey::NUMBER, ErrorCode::TooFewApprovers) => {
-            "Too few admins would be left for the quorum: register another admin's key, or lower the quorum, which is at least two while a key has one or the cluster is protected"
+            "Too few admins would be left for the quorum: register another admin's key, or lower the quorum, which is at least two while a key has one"
         }
         (api::SetMfaKey::NUMBER, ErrorCode::PublicKeyInvalid) => {
             "The public key must be an RSA key of 2048 bits"
@@ -147,7 +149,7 @@ fn cluster_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "You could not connect without this trust anchor: connect with a certificate from another one, or first use set-enforcement --level none"
         }
         (api::SetMtlsEnforcement::NUMBER, ErrorCode::ActionProhibited) => {
-            "Only the user admin may do this, over a connection with a client certificate that a registered trust anchor signed: see register-trust-anchor and configure add-cluster"
+            "Only the user admin may do this, over a connection with a client certificate that a registered trust anchor signed: see register-trust-anchor and configure add-cluster. A protected cluster that has kmsuser cannot enforce mutual TLS"
         }
         (
             api::ImportKeyReplica::NUMBER | api::ImportUserReplica::NUMBER,
@@ -180,11 +182,14 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         (api::DestroyObject::NUMBER, ErrorCode::ObjectHandleInvalid) => {
             "There is no such key, or it is not yours: admins can delete only keys that have a quorum"
         }
+        (api::SetTrusted::NUMBER, ErrorCode::ActionProhibited) => {
+            "The key belongs to kmsuser in a protected cluster, where only KMS changes such keys"
+        }
         (api::SetAttributes::NUMBER, ErrorCode::ActionProhibited) => {
             "The key has modifiable=false, or it belongs to kmsuser in a protected cluster"
         }
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ActionProhibited) => {
-            "Session keys and public keys cannot be shared"
+            "Session keys, public keys and the keys of kmsuser in a protected cluster cannot be shared or unshared"
         }
         (api::ShareKey::NUMBER | api::UnshareKey::NUMBER, ErrorCode::ArgumentsBad) => {
             "This user owns the key: name another crypto user"

@@ -7,6 +7,7 @@ mod crypto;
 mod description;
 mod guard;
 mod init_token;
+mod key_store;
 mod keys;
 mod login;
 mod multipart;

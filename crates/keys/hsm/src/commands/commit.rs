@@ -194,6 +194,7 @@ impl Hsm {
             }
             return Ok(());
         }
+        context.check_reservation(&pending, Some(base.owner))?;
         if changed.size() > base.size() {
             self.budget.check_for_object()?;
         }
@@ -225,7 +226,9 @@ impl Hsm {
             .into_iter()
             .map(Arc::new)
             .partition(|object| object.is_session_object());
-        if !token_objects.is_empty() {
+        if let Some(object) = token_objects.first() {
+            // A new key could take the label by which the key store finds one of its own.
+            context.check_reservation(&pending, Some(object.owner))?;
             self.budget.check_for_object()?;
             if context.state.records().object_count() + token_objects.len() > OBJECTS_MAX {
                 return Err(ErrorCode::DeviceMemory);

@@ -1,5 +1,5 @@
 //! Token initialization (PKCS#11 3.1 §5.5.7), which test suites use to reset a token. Only a
-//! development HSM supports it.
+//! development HSM supports it, and not while its cluster is protected.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ const DELETIONS_MAX: usize = 2;
 
 fn require_development(context: &RequestContext<'_>) -> Result<(), ErrorCode> {
     require_admin(context)?;
-    match context.state.is_for_development {
+    match context.state.is_for_development && !context.state.records().is_protected() {
         true => Ok(()),
         false => Err(ErrorCode::FunctionNotSupported),
     }

@@ -7,7 +7,6 @@ use strongroom_key_protocol::application as api;
 use strongroom_key_protocol::attribute::{self as cka, AttributeSet, class};
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::mode::Mode;
-use strongroom_key_protocol::uses::KEY_STORE_PREFIX;
 use strongroom_key_protocol::wire::{LIST_MAX, List};
 
 use super::{RequestContext, sharing};
@@ -208,7 +207,6 @@ impl Hsm {
             false => Action::Modify,
         };
         authorize(context, action, Some(&object))?;
-        require_key_store(context, &pending, &object)?;
         let set = template::changed(&object, command.template)?;
         let changed = object.with(&set)?;
         let snapshot = changed.snapshot();
@@ -238,7 +236,7 @@ impl Hsm {
             pending.connection.reply(pending.id, Ok(()));
             return Ok(());
         }
-        require_key_store(context, &pending, &object)?;
+        context.check_reservation(&pending, Some(object.owner))?;
         let edits = vec![Edit::replace(&context.state.records(), &object, None)];
         let event = context.audit_event("CN_DESTROY_OBJECT", object.handle);
         self.commit(context, pending, edits, event, ());
@@ -294,20 +292,4 @@ fn check_certificate(set: &AttributeSet) -> Result<(), ErrorCode> {
         return Err(ErrorCode::AttributeValueInvalid);
     }
     Ok(())
-}
-
-/// Checks that only the custom key store changes or destroys a token object of its user in a
-/// protected cluster. The login proves too little, because admins can set that user's password.
-fn require_key_store(
-    context: &RequestContext<'_>,
-    pending: &PendingReply,
-    object: &Object,
-) -> Result<(), ErrorCode> {
-    let records = context.state.records();
-    let is_reserved = !object.is_session_object() && records.owns_protected_store(object.owner);
-    let source = pending.connection.source.get();
-    match !is_reserved || source.is_some_and(|it| it.text().starts_with(KEY_STORE_PREFIX)) {
-        true => Ok(()),
-        false => Err(ErrorCode::ActionProhibited),
-    }
 }

@@ -406,6 +406,7 @@ impl Hsm {
             let records = context.state.records();
             records.user_named(command.role, &name).cloned()
         };
+        context.check_reservation(&pending, found.as_ref().map(|user| user.id))?;
         context.require_quorum(Service::User, context.needed_for_signing_key(command)?)?;
         let user = found.ok_or(ErrorCode::ArgumentsBad)?;
         let mfa_key = match command.public {

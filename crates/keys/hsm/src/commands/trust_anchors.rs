@@ -73,6 +73,10 @@ impl Hsm {
         command: &api::SetMtlsEnforcement,
     ) -> Result<(), ErrorCode> {
         require_admin(context)?;
+        // A custom key store has no client certificate.
+        if command.is_required && context.reserved_user().is_some() {
+            return Err(ErrorCode::ActionProhibited);
+        }
         let anchors = Arc::clone(context.state.records().anchors());
         let is_repair = anchors.needs_repair(self.clock.now()) && !command.is_required;
         // Without a certificate from a current anchor, the admin could not undo the change.

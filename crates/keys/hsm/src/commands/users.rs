@@ -110,6 +110,7 @@ impl Hsm {
         let caller = require_admin(context)?;
         let name = name(command.name)?;
         let id = context.id_of(command.role, &name);
+        context.check_reservation(&pending, id)?;
         context.require_approval_of_removal(command.role, id)?;
         let records = context.state.records();
         let user = records.user_named(command.role, &name);
@@ -140,6 +141,8 @@ impl Hsm {
             let records = context.state.records();
             records.user_named(command.role, &name).cloned()
         };
+        let id = user.as_ref().map(|user| user.id);
+        context.check_reservation(&pending, id)?;
         let is_own = |user: &User| context.user_id() == Ok(user.id);
         match &user {
             Some(user) if is_own(user) => {
@@ -159,7 +162,6 @@ impl Hsm {
             }
             _ => {
                 require_admin(context)?;
-                let id = user.as_ref().map(|user| user.id);
                 context.require_approval_of_credentials(command.role, id)?;
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use strongroom_crypto::digest::sha256;
-use strongroom_key_protocol::application::{KEY_STORE_USER, Role, Service};
+use strongroom_key_protocol::application::{Role, Service};
 use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::Field;
 
@@ -91,25 +91,15 @@ impl Records {
         let mut keys = self.objects.values();
         match user.is_some_and(|user| keys.any(|key| key.is_quorum_key() && key.is_used_by(user))) {
             true => self.policies.needed_to_override(),
-            false if user.is_some_and(|user| self.owns_protected_store(user)) => {
-                let needed = self.policies.needed(Service::User);
-                needed.max(self.needed_for_settings())
-            }
             false => self.policies.needed(Service::User),
         }
     }
 
-    /// Whether the cluster is protected, and `user` owns the keys of its custom key store.
-    pub(crate) fn owns_protected_store(&self, user: u32) -> bool {
-        self.is_protected && self.user(user).is_some_and(|it| it.name == KEY_STORE_USER)
-    }
-
     /// Returns the fewest admins who must approve a change of the cluster's admins or settings, for
-    /// the sake of its protection or of the keys that have a quorum. These count only once enough
-    /// admins can approve, because a cluster could otherwise never get there.
+    /// the sake of the keys that have a quorum. Keys count only once enough admins can approve,
+    /// because a cluster could otherwise never get there.
     pub(crate) fn needed_for_settings(&self) -> u8 {
         match self.can_admins_approve() {
-            true if self.is_protected => OVERRIDE_QUORUM_MIN,
             true => self.needed_for_all_keys(),
             false => 0,
         }

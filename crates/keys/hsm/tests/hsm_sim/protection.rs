@@ -7,15 +7,16 @@ use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::uses::announcement;
 
 use crate::client::{Client, frame};
-use crate::cluster::{Cluster, HSMS, control};
+use crate::cluster::{Cluster, Disk, HSMS, control};
 use crate::env::for_each_seed;
 use crate::fixture::{
-    WRONG, create_user, delete_user, forbid_encryption, login, reset_password, set_quorum,
-    token_key, zeroize_on_lockout,
+    WRONG, create_user, delete_user, forbid_encryption, generate_key, login, reset_password,
+    set_mfa_key, token_key, zeroize_on_lockout,
 };
 use crate::harness::PASSWORD;
 
 const LOCKOUT_SECONDS: u64 = 30 * 60;
+const STORE: &str = "cks-0123456789abcdef0";
 
 impl Cluster {
     /// Reports the protection to every HSM, and commits what they change as a result.
@@ -28,6 +29,13 @@ impl Cluster {
             let client = self.connect_to(hsm, &[]);
             self.request(&client, &login("nobody", WRONG)).unwrap_err();
         }
+    }
+
+    /// Logs `kmsuser` in on a connection that the service has opened for `source`.
+    fn log_in_from(&mut self, source: &str) -> Client {
+        let client = Client::open_from(self.hsm(0), None, Origin::Service);
+        assert!(client.send_plain(&announcement(source)));
+        self.log_in_on(client.greet(&[]), KEY_STORE_USER)
     }
 
     fn fail_logins(&mut self, name: &str, count: u8) {
@@ -97,11 +105,7 @@ fn only_the_key_store_changes_or_destroys_its_keys_in_a_protected_cluster() {
     let [admin, alice] = ["admin", "alice"].map(|name| cluster.log_in(name));
     let creation = create_user(KEY_STORE_USER);
     cluster.request(&admin, &creation).unwrap();
-    let [remote, store] = ["192.0.2.1", "cks-0123456789abcdef0"].map(|source| {
-        let client = Client::open_from(cluster.hsm(0), None, Origin::Service);
-        assert!(client.send_plain(&announcement(source)));
-        cluster.log_in_on(client.greet(&[]), KEY_STORE_USER)
-    });
+    let [remote, store] = ["192.0.2.1", STORE].map(|source| cluster.log_in_from(source));
     let local = cluster.log_in(KEY_STORE_USER);
     let prohibited = Some(ErrorCode::ActionProhibited);
     for (is_protected, owner, client, error) in [
@@ -121,26 +125,56 @@ fn only_the_key_store_changes_or_destroys_its_keys_in_a_protected_cluster() {
 }
 
 #[test]
-fn one_admin_of_a_protected_cluster_shuts_out_neither_admins_nor_the_key_store() {
-    let mut cluster = Cluster::with_users(1);
+fn no_quorum_shuts_the_key_store_out_of_a_protected_cluster() {
+    // Only a development HSM has ClearToken.
+    let disk = Disk {
+        is_for_development: true,
+        ..Cluster::with_users(1).disk
+    };
+    let mut cluster = Cluster::start(1, disk);
     let admin = cluster.log_in("admin");
     let creation = create_user(KEY_STORE_USER);
     cluster.request(&admin, &creation).unwrap();
     let identity = cluster.add_identity(&admin);
     let admin = cluster.log_in_with(identity, "admin");
+    let person = cluster.log_in(KEY_STORE_USER);
+    let store = cluster.log_in_from(STORE);
+    let key = cluster.generate_key(&store, token_key());
     cluster.report_protection(true);
-    for command in [
-        delete_user("admin2"),
-        reset_password("admin2"),
-        reset_password(KEY_STORE_USER),
-        create_user("admin3"),
-        set_quorum(Service::Quorum, 2),
-        frame(&api::SetMtlsEnforcement { is_required: true }),
-    ] {
-        let refused = cluster.request(&admin, &command);
-        assert_eq!(refused, Err(ErrorCode::QuorumRequired));
+    for service in [Service::User, Service::Cluster] {
+        cluster.approve(&admin, service, 0, &["admin", "admin2"]);
     }
+    let own_change = frame(&api::ChangePassword {
+        role: api::Role::CryptoUser,
+        name: KEY_STORE_USER.as_bytes(),
+        current: PASSWORD,
+        password: b"another password",
+    });
+    let (name, is_trusted) = (b"alice".as_slice(), true);
+    for (client, command) in [
+        (&admin, reset_password(KEY_STORE_USER)),
+        (&admin, set_mfa_key(KEY_STORE_USER, &[], &[])),
+        (&admin, delete_user(KEY_STORE_USER)),
+        (&admin, frame(&api::SetTrusted { key, is_trusted })),
+        (
+            &admin,
+            frame(&api::SetMtlsEnforcement { is_required: true }),
+        ),
+        (&person, own_change.clone()),
+        (&person, set_mfa_key(KEY_STORE_USER, &[], &[])),
+        (&person, frame(&api::ShareKey { key, name })),
+        (&person, frame(&api::UnshareKey { key, name })),
+        (&person, generate_key(token_key())),
+    ] {
+        let refused = cluster.request(client, &command);
+        assert_eq!(refused, Err(ErrorCode::ActionProhibited));
+    }
+    let cleared = cluster.request(&admin, &frame(&api::ClearToken {}));
+    assert_eq!(cleared, Err(ErrorCode::FunctionNotSupported));
     cluster.request(&admin, &reset_password("alice")).unwrap();
-    cluster.approve(&admin, Service::User, 0, &["admin", "admin2"]);
-    cluster.request(&admin, &reset_password("admin2")).unwrap();
+    cluster.request(&store, &own_change).unwrap();
+
+    cluster.report_protection(false);
+    let repair = reset_password(KEY_STORE_USER);
+    cluster.request(&admin, &repair).unwrap();
 }
