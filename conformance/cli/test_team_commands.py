@@ -138,6 +138,8 @@ def test_revoke_names_a_former_key_after_the_log_is_pruned(tmp_path: Path) -> No
         assert (status, "its former key is unknown" in notes) == (1, True), notes
         me.run("revoke erin --key moved --keep-others")
         me.run("revoke erin --key unrelated")
+        assert b"which the audit log no longer has" in me.run("user remove dave --yes")
+        assert b"no longer has" not in me.run("user remove erin --yes")
 
 
 def test_revoke_fails_for_future_secrets_named_sessions_and_what_it_cannot_check(me: Workstation) -> None:

@@ -30,7 +30,6 @@ def workstation(folder: Path, account: Account, caller: Json) -> Workstation:
 
 def work_as(account: Account, name: str, choices: random.Random) -> tuple[Rows, Rows]:
     """Adds a user who works directly and in a role. Returns the values that it knows, and what it gave."""
-    # The role comes first, so that the log of a new server is older than the user.
     role, user = account.role(f"{name}-role", allow("*")), account.user(name, allow("*"))
     session = account.client("sts", user).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
     values, gifts = set[tuple[str, ...]](), set[tuple[str, ...]]()

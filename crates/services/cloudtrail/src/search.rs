@@ -102,7 +102,7 @@ pub async fn page(
 }
 
 /// As [`page`], for a filter that names no resource. It also finds the events that are too old for
-/// the event history.
+/// the event history. Outside a summary, `HistoryStart` is present only if the log has lost its start.
 pub async fn page_of_whole_log(
     call: &Call<'_>,
     input: &SearchEventsRequest,
@@ -188,9 +188,12 @@ async fn page_within(
     if search.learn(&mut found) {
         search.gaps.insert(Gap::UnresolvedName);
     }
+    let response = search.respond(found, next);
+    let oldest = matches!(reach, Reach::History).then(|| EventTime(oldest_event_time(call)));
     Ok(SearchEventsResponse {
         notes: unless_empty(notes),
-        ..search.respond(found, next)
+        history_start: response.history_start.max(oldest),
+        ..response
     })
 }
 
@@ -515,7 +518,6 @@ impl Search<'_> {
             history_start: self
                 .pruned_before
                 .max(lost_in_restores(self.call.core))
-                .max(Some(oldest_event_time(self.call)))
                 .map(EventTime),
         }
     }

@@ -116,17 +116,15 @@ async fn search_next(
         gaps.extend(position.add_regions(&page));
     } else {
         response.access = gifts::given(call, input.principal.as_str(), &page)?;
-    }
-    // Only the first page of a summary covers the logs of all nodes.
-    if let (0, None, Some(start)) = (position.searches, &position.marker, page.history_start) {
-        let reach = format!("The audit log reaches back to {}", iso8601(start.0));
-        match input.created {
-            Some(created) if start.0 <= created.0 => {}
-            Some(_) => gaps.push(format!(
-                "The lists may be incomplete. {reach}, and the user is older."
-            )),
-            None => response.notes.0.push(format!("{reach}.").into()),
-        }
+        let lost_before = page.history_start.map(|start| start.0);
+        let lost_before =
+            lost_before.filter(|start| input.created.is_none_or(|created| created.0 < *start));
+        gaps.extend(lost_before.map(|start| {
+            format!(
+                "The lists omit the calls before {}, which the audit log no longer has.",
+                iso8601(start)
+            )
+        }));
     }
     position.advance(page.next_marker.map(EventMarker::into_string));
     Ok(gaps)
