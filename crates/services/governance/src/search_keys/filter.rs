@@ -10,8 +10,8 @@ use strongroom_core::storage::secrets::Place;
 
 use super::visible::{Attribute, Detail, Visible};
 
-const NAMES: &str = "name, alias, description, tag, state, spec, usage, origin, manager, rotation, \
-                     material-older-than, unused-for and used-within";
+const NAMES: &str = "name, id, alias, description, tag, state, spec, usage, origin, manager, \
+                     rotation, material-older-than, unused-for and used-within";
 const ALIAS_PREFIX: &str = "alias/";
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// A shorter name would match the IDs of unrelated keys.
@@ -21,6 +21,8 @@ const ID_PREFIX_LENGTH_MIN: usize = 4;
 pub(super) enum Filter {
     /// An alias, or the start of a key ID.
     Name(String),
+    /// Any of these whole key IDs.
+    Id(Vec<String>),
     Alias(String),
     Description(String),
     /// `KEY` or `KEY=VALUE`. It is not split, because a key can contain `=`.
@@ -53,6 +55,12 @@ impl Filter {
         };
         Ok(match name {
             "name" => Self::Name(without_arn()),
+            "id" => Self::Id(
+                value
+                    .split(',')
+                    .map(|id| id.trim().to_lowercase())
+                    .collect(),
+            ),
             "alias" => Self::Alias(without_arn()),
             "description" => Self::Description(value.to_lowercase()),
             "tag" => Self::Tag(value.to_owned()),
@@ -91,7 +99,7 @@ impl Filter {
 
     pub(super) fn detail(&self) -> Detail {
         match self {
-            Self::Name(_) | Self::Alias(_) | Self::Manager(_) => Detail::Aliases,
+            Self::Name(_) | Self::Id(_) | Self::Alias(_) | Self::Manager(_) => Detail::Aliases,
             Self::Description(_)
             | Self::Tag(_)
             | Self::OneOf(..)
@@ -112,6 +120,7 @@ impl Filter {
             Self::Name(text) | Self::Alias(text) => {
                 key.aliases?.iter().any(|alias| alias_matches(alias, text))
             }
+            Self::Id(ids) => ids.iter().any(|id| id == key.id.as_str()),
             Self::Description(text) => key.description()?.contains(text),
             Self::Tag(text) => key.tags()?.iter().any(|tag| {
                 text.strip_prefix(tag.key.as_str()).is_some_and(|rest| {

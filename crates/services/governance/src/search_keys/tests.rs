@@ -87,6 +87,8 @@ async fn searches_follow_rotations_uses_and_aliases() {
     check(&bench, root, "used-within=1", "last-used", &[busy]).await;
     check(&bench, root, "", "material", &[busy, new, old]).await;
     check(&bench, root, "alias=NEW", "alias", &[old]).await;
+    let ids = format!("id={busy},{old}");
+    check(&bench, root, &ids, "alias", &[old, busy]).await;
     check(&bench, root, "", "-alias", &[busy, old, new]).await;
 }
 

@@ -19,9 +19,10 @@ const PAGE_SIZE_MAX: u64 = 1000;
 pub(super) struct Arguments {
     /// List only keys that match; may be repeated
     ///
-    /// The filters are name=TEXT (alias or key ID), alias=TEXT, description=TEXT, tag=KEY,
-    /// tag=KEY=VALUE, state=STATE, spec=SPEC, usage=USAGE, origin=ORIGIN, manager=aws|customer,
-    /// rotation=on|off, material-older-than=DAYS, unused-for=DAYS and used-within=DAYS.
+    /// The filters are name=TEXT (alias or key ID), id=ID,ID, alias=TEXT, description=TEXT,
+    /// tag=KEY, tag=KEY=VALUE, state=STATE, spec=SPEC, usage=USAGE, origin=ORIGIN,
+    /// manager=aws|customer, rotation=on|off, material-older-than=DAYS, unused-for=DAYS and
+    /// used-within=DAYS.
     #[arg(long, value_name = "NAME=VALUE", value_parser = filter)]
     filter: Vec<Value>,
     /// Sort by this field; defaults to alias, or to id for --csv and --output
