@@ -166,14 +166,18 @@ impl<'a> OwnActions<'a> {
         is_unserved
             || match action {
                 "secretsmanager:RotateSecret" => !subject.could_have("lambda:InvokeFunction"),
-                "strongroom:AllowAccess" => {
-                    !can_change_policies("Put") || !subject.could_have(SIMULATE)
+                "strongroom:AllowAccess"
+                | "strongroom:ExplainAccess"
+                | "strongroom:RevokeAccess"
+                    if !subject.could_have(SIMULATE) =>
+                {
+                    true
                 }
+                "strongroom:AllowAccess" => !can_change_policies("Put"),
                 "strongroom:RevokeAccess" => {
                     !["Put", "Delete"].into_iter().any(can_change_policies)
                 }
                 "strongroom:DescribeClusterStatus" => !is_account_listed(call),
-                "strongroom:ExplainAccess" => !subject.could_have(SIMULATE),
                 _ => false,
             }
     }
