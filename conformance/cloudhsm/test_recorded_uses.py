@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 
 import pytest
-from cluster import PASSWORD, until
+from cluster import PASSWORD, ZONES, Cluster, until
 from hsm_uses import LABEL, create_key, events, gaps, sign, signatures, totals
 from production import Production, open_server
 
@@ -31,6 +31,15 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Production]:
 
 
 def test_sealing_and_zeroizing_log_the_uses_of_a_remote_client(server: Production) -> None:
+    # A cluster that was never initialized has had no keys, so its deletion leaves no gap.
+    unused = Cluster(server)
+    hsm = unused.add_hsm(ZONES[0])
+    server.unseal()
+    unused.wait("UNINITIALIZED", 1)
+    server.client.delete_hsm(ClusterId=unused.id, HsmId=hsm)
+    until(unused.shown, lambda shown: not shown["Hsms"])
+    unused.delete()
+
     cluster = server.active_cluster()
     create_key(cluster)
     cluster.tool("--keypairgen", "--key-type", "EC:edwards25519", "--usage-sign", "--label", "notes", "--id", "02")

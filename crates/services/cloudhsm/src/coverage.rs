@@ -344,23 +344,22 @@ fn progress_of(
     }
 }
 
-/// Returns the changes that log a gap for each open run of `cluster`, or for its whole life if no
-/// run was recorded. They belong in the commit that deletes it, because nothing finds those gaps
-/// afterwards.
-pub(crate) fn final_gaps(core: &Core, cluster: &HsmClusterRecord) -> Result<Changes, Failure> {
+/// Returns the changes that log a gap for each open run of `cluster`. They belong in the commit that
+/// deletes it, because nothing finds those gaps afterwards. If no run was recorded, this logs the
+/// first gap at once, because the deletion erases the records that show it.
+pub(crate) async fn final_gaps(
+    core: &Core,
+    cluster: &HsmClusterRecord,
+) -> Result<Changes, Failure> {
     let (_, record) = core
         .records
         .read_replaceable::<HsmCoverageRecord>(&row(&cluster.storage_id))?;
-    let (mut changes, now) = (Changes::default(), core.env.clock.now());
-    let runs = record.iter().flat_map(|record| open_runs(cluster, record));
-    let mut gaps = Vec::from_iter(
-        runs.map(|run| GapCause::UncleanStop.gap(&run.hsm, UnixMillis(run.complete_until), now)),
-    );
-    // An earlier attempt at the deletion may have erased the records, but not the identity.
-    if record.is_none() && (cluster.identity.is_some() || has_history(core, cluster)?) {
-        gaps.push(first_gap(cluster, NO_HSM, now));
+    if record.is_none() {
+        log_first_gap(core, cluster).await?;
     }
-    for gap in gaps {
+    let (mut changes, now) = (Changes::default(), core.env.clock.now());
+    for run in record.iter().flat_map(|record| open_runs(cluster, record)) {
+        let gap = GapCause::UncleanStop.gap(&run.hsm, UnixMillis(run.complete_until), now);
         let event = use_events::of_gap(&core.env, cluster, &gap);
         changes = changes.put_outbox(&event.event_id, &encoded(&event)?);
     }
@@ -409,17 +408,25 @@ pub(crate) async fn sweep(core: &Core) -> Result<(), Failure> {
     for cluster in clusters.records.iter().map(|cluster| &cluster.record) {
         let mut covered = all.records.iter().map(|stored| stored.record.storage_id);
         let is_covered = covered.any(|storage_id| storage_id == cluster.storage_id);
-        if !is_covered && is_stored(core)? && has_history(core, cluster)? {
-            update(core, cluster, |draft| {
-                if draft.is_new {
-                    let until = draft.record.since.into();
-                    draft.events.push(first_gap(cluster, NO_HSM, until));
-                }
-            })
-            .await?;
+        if !is_covered && is_stored(core)? {
+            log_first_gap(core, cluster).await?;
         }
     }
     Ok(())
+}
+
+/// Logs the first gap of a cluster that has records, but no recorded run.
+async fn log_first_gap(core: &Core, cluster: &HsmClusterRecord) -> Result<(), Failure> {
+    if !has_history(core, cluster)? {
+        return Ok(());
+    }
+    update(core, cluster, |draft| {
+        if draft.is_new {
+            let until = draft.record.since.into();
+            draft.events.push(first_gap(cluster, NO_HSM, until));
+        }
+    })
+    .await
 }
 
 /// Applies `edit` to the coverage of `cluster`, and commits it with the audit records of its gaps.

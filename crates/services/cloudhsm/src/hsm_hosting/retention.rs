@@ -49,7 +49,8 @@ pub(super) async fn delete_cluster(
             core.records.commit(changes).await?;
         }
     }
-    let changes = coverage::final_gaps(core, cluster)?.delete_hsm_cluster(found);
+    let changes = coverage::final_gaps(core, cluster).await?;
+    let changes = changes.delete_hsm_cluster(found);
     backups::erase_cluster(core, cluster).await?;
     core.records.commit(changes).await
 }

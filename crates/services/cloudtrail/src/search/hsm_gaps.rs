@@ -104,7 +104,7 @@ impl HsmGaps {
                 let cause = match is_ahead {
                     true => "the clock of its server was ahead",
                     false => {
-                        "the HSM has a backlog, its server is stopped or sealed, or the upgrade from 0.7.0 is not finalized"
+                        "the HSM has a backlog, its server is stopped or sealed, the cluster has not run an HSM since it was restored or upgraded, or the upgrade from 0.7.0 is not finalized"
                     }
                 };
                 self.reasons.insert(format!(
