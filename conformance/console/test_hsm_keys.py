@@ -139,6 +139,14 @@ def test_the_console_pages_through_the_keys_and_shows_the_gap(site: Site, page: 
     expect(page.rows("Events").first).to_contain_text("encrypt, count 1")
     expect(page.main).to_contain_text("may not be recorded (hsm-killed)")
 
+    note = "Some uses of HSM keys in this period may not be recorded"
+    page.open("audit?operation=Sign")
+    expect(page.main).to_contain_text(note)
+    with page.page.expect_download() as download:
+        page.button("Export CSV").click()
+    last_row = download.value.path().read_text().splitlines()[-1]
+    assert "NOTE: " in last_row and note in last_row
+
 
 def test_the_console_sends_no_request_that_is_denied(site: Site, page: Console) -> None:
     viewer = site.account.user("viewer", allow("cloudhsm:Describe*", "cloudwatch:*"))

@@ -50,7 +50,7 @@ export function coverageNotes(search, coverage) {
   const hidden = synonyms.length - shown.length;
   return [
     gaps.length > 0 && notice("warning", "Events may be missing", lines(gaps)),
-    coverage.notes && notice("info", "Limits of this search", lines(coverage.notes)),
+    coverage.notes.length > 0 && notice("info", "Limits of this search", lines(coverage.notes)),
     replicaNotice(coverage.replicas, Object.fromEntries(route().query)),
     h(
       "p",

@@ -1,10 +1,9 @@
 // Exports all events of a search, in the formats of `strongroom audit list`.
 
 import { csvRow, exportFile } from "../../ui/export.js";
-import { flash } from "../../ui/flash.js";
 import { gapsOf } from "./coverage.js";
 import { hsmDetailsOf, personOf, principalOf, resourceNames } from "./events.js";
-import { eventPages } from "./lookup.js";
+import { eventPages, flashLimits } from "./lookup.js";
 
 /** @typedef {import("./lookup.js").Search} Search */
 
@@ -42,16 +41,18 @@ export function exportEvents(search, format) {
 }
 
 /**
- * The last line of an incomplete search says so.
+ * The notes of the search follow the events, and the last line of an incomplete search says so.
  * @param {Search} search
  * @param {"csv" | "jsonl"} format
  */
 async function* chunks(search, format) {
   const isCsv = format === "csv";
-  let [done, gaps] = [0, ""];
+  let done = 0;
+  /** @type {{ gaps: string[], notes: string[] }} */
+  let limits = { gaps: [], notes: [] };
   const source = eventPages({ ...search, limit: PAGE_SIZE }, undefined, (coverage) => {
     const replicas = coverage.replicas.map((arn) => `The replica ${arn} was not searched.`);
-    gaps = [...gapsOf(search, coverage), ...replicas].join(" ");
+    limits = { gaps: [...gapsOf(search, coverage), ...replicas], notes: coverage.notes };
   });
   if (isCsv) yield { text: csvRow(COLUMNS.map(([name]) => name)), done };
   for (;;) {
@@ -63,7 +64,10 @@ async function* chunks(search, format) {
     yield { text: rows.join(""), done };
     if (page.done) break;
   }
-  if (!gaps) return;
-  flash(`The export is incomplete. ${gaps}`, "warning");
-  yield { text: isCsv ? csvRow([`INCOMPLETE: ${gaps}`]) : `${JSON.stringify({ incomplete: gaps })}\n`, done };
+  flashLimits(limits, "The export is incomplete.");
+  for (const [kind, sentences] of Object.entries({ note: limits.notes, incomplete: limits.gaps })) {
+    if (sentences.length === 0) continue;
+    const text = sentences.join(" ");
+    yield { text: isCsv ? csvRow([`${kind.toUpperCase()}: ${text}`]) : `${JSON.stringify({ [kind]: text })}\n`, done };
+  }
 }

@@ -23,7 +23,7 @@ import { flash } from "../../ui/flash.js";
  * @property {number} sessions
  * @property {number} start The time before which nothing was searched.
  * @property {string[]} gaps
- * @property {string[]} [notes] Cautions that do not make the search incomplete.
+ * @property {string[]} notes Cautions that do not make the search incomplete.
  * @property {string[]} replicas The ARNs of the resource's copies, whose events are in other Regions.
  */
 
@@ -36,7 +36,7 @@ const EVENT_MARGIN_SECONDS = 60;
  * @param {(coverage: Coverage) => void} [onPage]
  * @returns {AsyncGenerator<ParsedEvent[], ParsedEvent[]>}
  */
-export function eventPages(search, isWanted = () => true, onPage = flashGaps) {
+export function eventPages(search, isWanted = () => true, onPage = flashLimits) {
   const input = {
     Outcome: search.outcome || undefined,
     Principal: search.principal || undefined,
@@ -50,16 +50,19 @@ export function eventPages(search, isWanted = () => true, onPage = flashGaps) {
   };
   /** @type {Set<string>} */
   const gaps = new Set();
+  /** @type {Set<string>} */
+  const notes = new Set();
   /** @type {string[]} */
   let replicas = [];
   let start = 0;
   return mapPages(
     pages("strongroom:SearchEvents", input, (page) => {
       for (const reason of page.IncompleteReasons ?? []) gaps.add(reason);
+      for (const note of page.Notes ?? []) notes.add(note);
       start = Math.max(start, page.HistoryStart ?? 0);
       replicas = page.ReplicaArns ?? replicas;
       const [synonyms, sessions] = [page.Synonyms ?? [], page.SessionCount ?? 0];
-      onPage({ synonyms, sessions, start, gaps: [...gaps], notes: page.Notes, replicas });
+      onPage({ synonyms, sessions, start, gaps: [...gaps], notes: [...notes], replicas });
       return page.Events;
     }),
     (events) => events.map((event) => ({ ...event, record: JSON.parse(event.CloudTrailEvent) })).filter(isWanted),
@@ -75,7 +78,12 @@ export async function findEvent(id, time) {
   return (await collect(eventPages({ attribute: "EventId", value: id, ...around }), 1)).at(0);
 }
 
-/** @param {Coverage} coverage */
-export function flashGaps({ gaps }) {
-  if (gaps.length > 0) flash(`Events may be missing. ${gaps.join(" ")}`, "warning");
+/**
+ * Shows the gaps and notes of a search.
+ * @param {Pick<Coverage, "gaps" | "notes">} limits
+ * @param {string} [lead] The sentence before the gaps.
+ */
+export function flashLimits({ gaps, notes }, lead = "Events may be missing.") {
+  const sentences = gaps.length > 0 ? [lead, ...gaps, ...notes] : notes;
+  if (sentences.length > 0) flash(sentences.join(" "), "warning");
 }

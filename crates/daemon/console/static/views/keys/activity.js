@@ -9,7 +9,7 @@ import { fill, h } from "../../ui/dom.js";
 import { slot } from "../../ui/loading.js";
 import { replicaNotice } from "../audit/coverage.js";
 import { EVENT_COLUMNS, eventTable } from "../audit/events.js";
-import { eventPages, flashGaps } from "../audit/lookup.js";
+import { eventPages, flashLimits } from "../audit/lookup.js";
 import { fetchSeries, listMetrics, metric, metricQuery, rangeFilter, sumByLabel } from "../monitoring/metrics.js";
 import { cryptographicOperations, isAsymmetric } from "./key.js";
 
@@ -34,7 +34,7 @@ function eventsPanel(key) {
     columns: EVENT_COLUMNS.filter(([header]) => header !== "Resource"),
     source: () =>
       eventPages({ resource: key.Arn, hidesReads: true }, undefined, (coverage) => {
-        flashGaps(coverage);
+        flashLimits(coverage);
         fill(replicas, replicaNotice(coverage.replicas));
       }),
     empty: () => emptyState("No events", "The event history covers the last 90 days."),
