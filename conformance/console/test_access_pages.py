@@ -36,6 +36,7 @@ def test_a_new_user_gets_a_key_with_the_keyboard_and_loses_it(console: Console, 
     )
     check_accessible(console)
     tab_to(console, console.button("Done"), "Enter")
+    tab_to(console, console.button("Close anyway"), "Enter")
     expect(console.rows("Access keys")).to_contain_text([key_id])
     assert secret not in console.page.content()
 
@@ -142,7 +143,7 @@ def test_a_role_and_a_managed_policy_at_its_version_limit(console: Console, acco
 def test_an_mfa_device_is_registered_after_an_abandoned_attempt(console: Console, account: Account) -> None:
     account.user("bob")
     console.sign_in(account.root, "users/bob?tab=credentials")
-    console.click("Register MFA device", "Next", "Cancel", "Register MFA device", "Next")
+    console.click("Register MFA device", "Next", "Cancel", "Close anyway", "Register MFA device", "Next")
     expect(console.alert).to_contain_text("The name is already in use")
     console.dialog.get_by_role("checkbox").check()
     console.click("Next")

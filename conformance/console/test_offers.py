@@ -19,7 +19,7 @@ SPARED = re.compile(r"/users/me\b|Switch to this role|Register MFA device|Turn o
 # These buttons reach a check that the tour's input cannot pass.
 REFUSALS = {
     "/trust Review changes": "There are no changes",
-    "/policy Add$": "by ARN is invalid",
+    "/policy Add$": "by name or ARN is invalid",
     "Delete policy": "more than one version",
 }
 
@@ -103,7 +103,7 @@ def fill_account(account: Account) -> dict[str, str]:
         "Policy ARN": "arn:aws:iam::aws:policy/AWSCloudHSMReadOnlyAccess",
         "Policy document": policy(allow("kms:GetKeyPolicy")),
         "Principal": bob["Arn"],
-        "Target key ID": spare,
+        "Target key": spare,
         "Text": "UNIQUE",
         "Title": "Denied",
         "User name": "UNIQUE",

@@ -219,7 +219,7 @@ def test_an_expired_session_keeps_the_input_until_its_role_is_resumed(console: C
     user = account.user("alice", allow("sts:AssumeRole"))
     console.sign_in(user, f"keys/{key}")
     console.choose_from_account_menu("Switch role")
-    console.field("Role ARN").fill(role)
+    console.field("Role").fill(role)
     console.button("Switch role").click()
     expect(console.heading).to_have_text("orders")
     console.click("Key actions", "Edit description")
@@ -231,7 +231,7 @@ def test_an_expired_session_keeps_the_input_until_its_role_is_resumed(console: C
     # As with a role that requires an MFA code, the worker cannot assume it again by itself.
     account.iam.put_user_policy(UserName="alice", PolicyName="stop", PolicyDocument=policy(deny("sts:*")))
     console.submit_credentials(user)
-    expect(console.field("Role ARN")).to_have_value(role)
+    expect(console.field("Role")).to_have_value(role)
     assert console.accessibility_findings() == []
     account.iam.delete_user_policy(UserName="alice", PolicyName="stop")
     console.button("Switch role").click()

@@ -35,7 +35,7 @@ def test_users_can_use_the_key_and_administrators_can_manage_it(console: Console
     console.field("Allow key administrators to delete this key").uncheck()
     assert console.accessibility_findings() == []
     console.click("Next")
-    console.field("Add key users by ARN").fill(user["Arn"])
+    console.field("Add key users by name or ARN").fill("bob")
     console.click("Next")
     expect(console.main).to_contain_text("Choose Add, or clear this field.")
     console.click("Add", "Next")

@@ -32,12 +32,11 @@ FLAGS = [
     # Chromium resolves no names, so it cannot reach the network.
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 ]
-# The app's own listener runs first, so the new view has started to load when this resolves.
-NAVIGATE = """(address) => new Promise((resolve) => {
-  addEventListener("hashchange", () => resolve(), { once: true });
-  if (location.hash === address) dispatchEvent(new HashChangeEvent("hashchange"));
-  else location.hash = address;
-})"""
+# The console's own event leaves an edited form without asking.
+NAVIGATE = """(address) => {
+  if (location.hash !== address) history.pushState(null, "", address);
+  dispatchEvent(new HashChangeEvent("hashchange"));
+}"""
 # Playwright's own waits poll at growing intervals, which would add up over hundreds of views.
 SETTLE = """(timeout) => new Promise((resolve, reject) => {
   const check = () => document.querySelector(".shell h1") && !document.querySelector("[aria-busy]") && resolve();

@@ -121,6 +121,8 @@ interface UnusedPermission {
 }
 
 interface OwnAccess {
+  /** The console adds it if the call has failed. */
+  error?: unknown;
   Permissions: HeldPermission[];
   OtherRegions: string[];
   DeniedActions: string[];
@@ -715,7 +717,7 @@ interface Responses {
   "kms:GetKeyRotationStatus": RotationStatus;
   "kms:GetParametersForImport": { ImportToken: string; PublicKey: string; ParametersValidTo: number };
   "kms:GetPublicKey": { PublicKey: string; KeyVersion?: number };
-  "kms:ImportKeyMaterial": object;
+  "kms:ImportKeyMaterial": { KeyMaterialId?: string };
   "kms:ListAliases": { Aliases: Alias[] };
   "kms:ListGrants": { Grants: Grant[] };
   "kms:ListKeyRotations": { Rotations: KeyMaterial[] };

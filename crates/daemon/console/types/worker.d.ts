@@ -58,11 +58,14 @@ interface ErrorDetails {
   status?: number;
   operation?: string;
   requestId?: string;
-  /** The Region of the call, and the question that would explain its denial. The tab adds both. */
+  /** The Region and the input of the call, and the question that would explain its denial. The tab adds them. */
   region?: string;
+  input?: object;
   question?: OwnDenial;
   /** The input of sts:DecodeAuthorizationMessage. */
   encodedMessage?: string;
+  /** The Region of the bucket in a request to S3. */
+  bucketRegion?: string;
   /** The browser's clock minus the server's. */
   skewSeconds?: number;
   /** Whether the call has ended access without a copy in the backup journal before it failed. */

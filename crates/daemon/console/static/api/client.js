@@ -34,7 +34,7 @@ export async function call(operation, input = {}, region = route().region) {
     const result = await response.catch((error) => {
       // A call that makes several changes can fail after one of them.
       if (error.details?.isUncopied) dispatchEvent(new Event("uncopied"));
-      if (error.details) Object.assign(error.details, { region, question: denialQuestion(operation, input) });
+      if (error.details) Object.assign(error.details, { region, input, question: denialQuestion(operation, input) });
       throw error;
     });
     if (result?.isUncopied) dispatchEvent(new Event("uncopied"));

@@ -2,6 +2,8 @@
 
 import { ApiError } from "./error.js";
 
+const TIMEOUT_MILLISECONDS = 60_000;
+
 /** @returns {Promise<Config>} */
 export const readConfig = async () => JSON.parse(await read("/config.json"));
 
@@ -10,7 +12,7 @@ export const readSettingsTemplate = () => read("/settings-template.txt");
 
 /** @param {string} path */
 async function read(path) {
-  const response = await fetch(path).catch(() => undefined);
+  const response = await fetch(path, { signal: AbortSignal.timeout(TIMEOUT_MILLISECONDS) }).catch(() => undefined);
   if (!response?.ok) throw new ApiError({ code: "NetworkError", message: `The server did not return ${path}.` });
   return response.text();
 }

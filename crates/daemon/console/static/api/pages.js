@@ -64,17 +64,34 @@ export async function* mapPages(source, transform) {
 }
 
 /**
- * Returns a function that iterates a list any number of times, and requests each page once.
+ * Yields all items so far after each page.
  * @template T
  * @param {AsyncGenerator<T[], T[]>} source
+ */
+export function accumulate(source) {
+  /** @type {T[]} */
+  let known = [];
+  return mapPages(source, (items) => (known = known.concat(items)));
+}
+
+/**
+ * Returns a function that iterates a list any number of times. It requests each page once, unless a request fails.
+ * @template T
+ * @param {() => AsyncGenerator<T[], T[]>} start
  * @returns {() => AsyncGenerator<T[], T[]>}
  */
-export function cachePages(source) {
-  /** @type {Promise<IteratorResult<T[], T[]>>[]} */
-  const cache = [];
+export function cachePages(start) {
+  /** @type {{ source: AsyncGenerator<T[], T[]>, results: Promise<IteratorResult<T[], T[]>>[] } | undefined} */
+  let cache;
+  /** @param {unknown} error @returns {never} */
+  function forget(error) {
+    cache = undefined;
+    throw error;
+  }
   return async function* () {
+    const { source, results } = (cache ??= { source: start(), results: [] });
     for (let index = 0; ; index++) {
-      const { done, value } = await (cache[index] ??= source.next());
+      const { done, value } = await (results[index] ??= source.next().catch(forget));
       if (done) return value;
       yield value;
     }

@@ -5,11 +5,13 @@ import { button, menu, menuItem, submitButton } from "../ui/buttons.js";
 import { disclosure, mono, note, properties } from "../ui/content.js";
 import { openDialog } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
-import { field } from "../ui/fields.js";
+import { field, input } from "../ui/fields.js";
 import { form } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
-import { mfaFields, roleArnInput } from "./credential-fields.js";
+import { mfaFields } from "./credential-fields.js";
+import { principalArn } from "./principals.js";
 import { route } from "./router.js";
+import { confirmLeaving } from "./unsaved.js";
 
 export function accountMenu() {
   const { name, account, arn, sourceName } = session();
@@ -18,8 +20,8 @@ export function accountMenu() {
     properties(["Account ID", mono(account)], ["Signed in as", mono(arn)]),
     h("hr"),
     menuItem("Switch role", () => switchRole()),
-    sourceName && menuItem(`Switch back to ${sourceName}`, () => request({ type: "leaveRole" })),
-    menuItem("Sign out", () => request({ type: "signOut" })),
+    sourceName && menuItem(`Switch back to ${sourceName}`, () => confirmLeaving(() => request({ type: "leaveRole" }))),
+    menuItem("Sign out", () => confirmLeaving(() => request({ type: "signOut" }))),
   );
 }
 
@@ -42,14 +44,19 @@ export function switchRole(roleArn = "") {
  * @param {() => void} [onSwitched]
  */
 export function switchRoleForm(roleArn, alternative, onSwitched) {
-  const role = roleArnInput(roleArn);
+  const role = input({ value: roleArn, required: true });
   const mfa = mfaFields();
   return form({
-    content: [field("Role ARN", role), mfa.code, disclosure("More options", mfa.device)],
+    content: [
+      field("Role", role, "Its name, or the ARN of a role in another account."),
+      mfa.code,
+      disclosure("More options", mfa.device),
+    ],
     actions: [alternative, submitButton("Switch role")],
-    submit: () =>
-      request({ type: "switchRole", roleArn: role.value.trim(), region: route().region, ...mfa.value() }).then(
-        onSwitched,
-      ),
+    async submit() {
+      const arn = await principalArn(role.value.trim(), ["role"]);
+      await request({ type: "switchRole", roleArn: arn, region: route().region, ...mfa.value() });
+      onSwitched?.();
+    },
   });
 }

@@ -3,11 +3,6 @@
 import { field, input, optionalLabel } from "../ui/fields.js";
 import { InputError } from "../ui/problem.js";
 
-export function roleArnInput(value = "") {
-  const invalid = "Enter an ARN such as arn:aws:iam::111122223333:role/name.";
-  return input({ value, required: true, pattern: "\\s*arn:[^:]+:iam::\\d{12}:role/\\S+\\s*", "data-invalid": invalid });
-}
-
 export function mfaFields() {
   const code = input({
     inputmode: "numeric",

@@ -1,9 +1,10 @@
 // Finds the page of a resource.
 
-import { parseArn } from "../api/arn.js";
+import { localArn, parseArn } from "../api/arn.js";
 import { session } from "../api/worker.js";
 import { link } from "../ui/buttons.js";
-import { h } from "../ui/dom.js";
+import { fill, h } from "../ui/dom.js";
+import { aliasOf } from "./aliases.js";
 import { href, route } from "./router.js";
 
 export const KEY_ID = /^([\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}|mrk-[\da-f]{32})$/;
@@ -58,17 +59,60 @@ export function pathHref(path, query = {}, region = route().region) {
  * Shows an ARN by its last field, linked to its page if it has one. Other text is shown unchanged.
  * @param {string} text
  */
-export function resourceLink(text) {
-  const arn = parseArn(text);
-  const label = h("span", { title: text }, arn && ["", session().account].includes(arn.account) ? arn.resource : text);
-  const address = resourceHref(text);
-  return address ? link(label, address) : label;
-}
+export const arnLink = (text) => linked(text, arnLabel(text));
+
+/** As `arnLink`, but a key is shown by its alias. @param {string} text */
+export const resourceLink = (text) => linked(text, withAlias(arnLabel(text), text));
 
 /**
  * Links to a key that is named by its ID, ARN or alias.
  * @param {string} reference
  */
 export function keyLink(reference, region = route().region) {
-  return parseArn(reference) ? resourceLink(reference) : link(reference, href(["keys", reference], {}, region));
+  if (parseArn(reference)) return resourceLink(reference);
+  const label = withAlias(h("span", { title: reference }, reference), localArn("kms", `key/${reference}`, region));
+  return link(label, href(["keys", reference], {}, region));
+}
+
+/** Shows the keys in a text of the server by their aliases. @param {string} text */
+export function withKeyAliases(text) {
+  const parts = text.split(/(arn:[\w-]+:kms:[\w-]+:\d+:key\/[\w-]+)/);
+  return parts.map((part, index) => (index % 2 ? withAlias(h("span", { title: part }, part), part) : part));
+}
+
+/** The console shows aliases without their prefix, so it accepts them that way too. @param {string} name */
+export function keyReference(name) {
+  return !name || KEY_ID.test(name) || parseArn(name) || name.startsWith("alias/") ? name : `alias/${name}`;
+}
+
+/** @param {string} text */
+function arnLabel(text) {
+  const arn = parseArn(text);
+  return h("span", { title: text }, arn && ["", session().account].includes(arn.account) ? arn.resource : text);
+}
+
+/**
+ * @param {string} arn
+ * @param {HTMLElement} label
+ */
+function linked(arn, label) {
+  const address = resourceHref(arn);
+  return address ? link(label, address) : label;
+}
+
+/**
+ * If `arn` is a key of this account, replaces the text of `label` with an alias that the person may see.
+ * @param {HTMLElement} label
+ * @param {string} arn
+ */
+function withAlias(label, arn) {
+  const { service, account, region = "", resource = "" } = parseArn(arn) ?? {};
+  const id = resource.replace(/^key\//, "");
+  if (service !== "kms" || account !== session().account || !KEY_ID.test(id)) return label;
+  label.ariaBusy = "true";
+  aliasOf(id, region).then((alias) => {
+    label.ariaBusy = null;
+    if (alias) fill(label, alias);
+  });
+  return label;
 }

@@ -79,7 +79,10 @@ function sendQuestions() {
 
 /** @type {(checks: { Resource: string, Actions?: string[] }[], region: string) => Promise<OwnAccess>} */
 const describe = (checks, region) =>
-  call("strongroom:DescribeOwnAccess", { Checks: checks.length > 0 ? checks : undefined }, region).catch(() => UNKNOWN);
+  call("strongroom:DescribeOwnAccess", { Checks: checks.length > 0 ? checks : undefined }, region).catch((error) => ({
+    ...UNKNOWN,
+    error,
+  }));
 
 /**
  * Returns the permissions that `allow` gave the person on all of a resource or folder.

@@ -15,6 +15,7 @@ import { may } from "./own-access.js";
 import { regionMenu } from "./region-menu.js";
 import { href, reload, route } from "./router.js";
 import { NAVIGATION, resolve } from "./routes.js";
+import { confirmReload } from "./unsaved.js";
 
 const UNREACHABLE = new ApiError({ code: "NetworkError", message: "The page could not be loaded." });
 
@@ -84,7 +85,7 @@ export function createShell(config) {
 /** A link to the current address fires no hashchange event. @param {MouseEvent} event */
 function reloadOnCurrentLink({ target, ctrlKey, metaKey, shiftKey }) {
   const anchor = target instanceof Element && target.closest("a");
-  if (anchor && anchor.href === location.href && !(ctrlKey || metaKey || shiftKey)) reload();
+  if (anchor && anchor.href === location.href && !(ctrlKey || metaKey || shiftKey)) confirmReload();
 }
 
 /** @param {ReturnType<typeof resolve>} target */
@@ -99,7 +100,13 @@ async function open({ section, id, view }) {
     const parents = id ? [/** @type {[string, string]} */ ([section.label, href([section.name])])] : undefined;
     return page(
       { title: id ?? section.label, parents },
-      problem(isModuleError(error) ? UNREACHABLE : error, button("Retry", reload)),
+      // Browsers remember a failed import until the document is loaded again.
+      isModuleError(error)
+        ? problem(
+            UNREACHABLE,
+            button("Retry", () => location.reload()),
+          )
+        : problem(error, button("Retry", reload)),
     );
   }
 }

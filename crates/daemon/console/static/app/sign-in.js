@@ -7,7 +7,7 @@ import { fill, h } from "../ui/dom.js";
 import { editor, field, input, optionalLabel } from "../ui/fields.js";
 import { form } from "../ui/form.js";
 import { switchRoleForm } from "./account-menu.js";
-import { mfaFields, roleArnInput } from "./credential-fields.js";
+import { mfaFields } from "./credential-fields.js";
 import { route } from "./router.js";
 
 const ENDINGS = { expired: "Your session has expired", revoked: "Your credentials are no longer valid" };
@@ -59,7 +59,11 @@ export function resumeRolePage(roleArn, { name }) {
 
 /** @param {Error} error Why the console cannot start. */
 export function unavailablePage(error) {
-  return frame(h("h1", {}, "The console cannot start"), notice("danger", undefined, error.message));
+  return frame(
+    h("h1", {}, "The console cannot start"),
+    notice("danger", undefined, error.message),
+    button("Retry", () => location.reload()),
+  );
 }
 
 /** @param {Child[]} content */
@@ -130,7 +134,11 @@ function accessKeyForm() {
 }
 
 function tokenForm() {
-  const role = roleArnInput();
+  const role = input({
+    required: true,
+    pattern: "\\s*arn:[^:]+:iam::\\d{12}:role/\\S+\\s*",
+    "data-invalid": "Enter an ARN such as arn:aws:iam::111122223333:role/name.",
+  });
   const token = editor("", 5);
   return form({
     content: [

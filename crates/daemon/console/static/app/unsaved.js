@@ -1,17 +1,36 @@
-// Asks before a link, the Back button or a reload discards a form that the user has edited, or stops work that
-// the page drives. An element announces such work with `data-leave-warning`.
+// Asks before the console discards a form that the user has edited. An element announces any other loss, such as work
+// that the page drives or a secret that is shown once, with `data-leave-warning`.
 
-import { button } from "../ui/buttons.js";
-import { note } from "../ui/content.js";
-import { openDialog } from "../ui/dialog.js";
-import { h } from "../ui/dom.js";
-import { navigate } from "./router.js";
+import { confirmDiscard } from "../ui/dialog.js";
+import { navigate, reload } from "./router.js";
 
-/** Returns what leaving the view would cost, if anything. */
-function leaveWarning() {
-  if (document.querySelector("form[data-edited]")) return "Your changes have not been saved.";
-  return document.querySelector("[data-leave-warning]")?.getAttribute("data-leave-warning");
+/** A dialog stays in the page for a moment after it has closed. */
+const NOT_CLOSED = ":not(dialog:not([open]) *)";
+
+/** Marks the form of an `input` event. @param {Event} event */
+export function markEdited({ target }) {
+  if (target instanceof Element) target.closest("form")?.toggleAttribute("data-edited", true);
 }
+
+/** @param {ParentNode} scope */
+export function announcedWarning(scope) {
+  return scope.querySelector(`[data-leave-warning]${NOT_CLOSED}`)?.getAttribute("data-leave-warning") ?? undefined;
+}
+
+/** Returns what leaving the view or a dialog would cost, if anything. @param {ParentNode} [scope] */
+export function leaveWarning(scope = document) {
+  const isEdited = scope.querySelector(`form[data-edited]${NOT_CLOSED}`);
+  return announcedWarning(scope) ?? (isEdited ? "Your changes have not been saved." : undefined);
+}
+
+/** Runs `leave`, after asking the user if that would cost anything. @param {() => unknown} leave */
+export function confirmLeaving(leave) {
+  const warning = leaveWarning();
+  if (warning) confirmDiscard("Leave this page?", warning, "Leave", leave);
+  else leave();
+}
+
+export const confirmReload = () => confirmLeaving(reload);
 
 /** @param {BeforeUnloadEvent} event */
 export function confirmUnload(event) {
@@ -23,12 +42,8 @@ export function confirmUnload(event) {
  * @param {HashChangeEvent} event The console's own events follow a saved change, and are never stopped.
  */
 export function mayLeave({ isTrusted, oldURL, newURL }) {
-  const warning = leaveWarning();
-  if (!isTrusted || !warning) return true;
+  if (!isTrusted || !leaveWarning()) return true;
   history.pushState(null, "", oldURL);
-  const leave = button("Leave", () => navigate(new URL(newURL).hash || "#/"), "danger");
-  openDialog("Leave this page?", (close) =>
-    h("div", { class: "form" }, note(warning), h("div", { class: "form-actions" }, button("Stay", close), leave)),
-  );
+  confirmLeaving(() => navigate(new URL(newURL).hash || "#/"));
   return false;
 }

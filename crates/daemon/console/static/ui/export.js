@@ -30,7 +30,7 @@ export function csvRow(cells) {
  * Shows the progress of an export in a dialog. Closing the dialog cancels the export.
  * @param {string} name The file name.
  * @param {string} noun The plural of what `done` and `total` count.
- * @param {AsyncIterable<{ text: string, done: number, total?: number }>} chunks
+ * @param {() => AsyncIterable<{ text: string, done: number, total?: number }>} chunks
  */
 export async function exportFile(name, noun, chunks) {
   const bar = h("progress", { "aria-label": "Export progress" });
@@ -41,14 +41,15 @@ export async function exportFile(name, noun, chunks) {
   // The browser can keep blobs on disk, unlike strings.
   const parts = [];
   try {
-    for await (const { text, done, total } of chunks) {
+    for await (const { text, done, total } of chunks()) {
       if (!dialog.open || !dialog.isConnected) return;
       parts.push(new Blob([text]));
       if (total) bar.value = done / total;
       fill(label, number(done), total ? ` of ${number(total)}` : "", ` ${noun}`);
     }
   } catch (error) {
-    fill(body, problem(error), h("p", {}, "No file was saved."));
+    const retry = button("Retry", () => exportFile(name, noun, chunks));
+    fill(body, problem(error, retry), h("p", {}, "No file was saved."));
     fill(cancel, "Dismiss");
     return;
   }

@@ -11,6 +11,15 @@ import { pagedTable } from "./table.js";
 
 export const TYPING_PAUSE_MILLISECONDS = 150;
 
+/** Returns a function that runs `action` once its calls have paused. @param {() => unknown} action */
+export function afterTyping(action) {
+  let timer = 0;
+  return () => {
+    clearTimeout(timer);
+    timer = setTimeout(action, TYPING_PAUSE_MILLISECONDS);
+  };
+}
+
 /**
  * Calls `onSearch` on Enter, and after a pause in typing.
  * @param {string} label
@@ -18,10 +27,8 @@ export const TYPING_PAUSE_MILLISECONDS = 150;
  * @param {(text: string) => void} onSearch
  */
 export function searchBox(label, value, onSearch) {
-  let timer = 0;
   let searched = value;
   const search = () => {
-    clearTimeout(timer);
     const text = input.value.trim();
     if (text === searched || !input.isConnected) return;
     searched = text;
@@ -35,10 +42,9 @@ export function searchBox(label, value, onSearch) {
     spellcheck: "false",
     autocomplete: "off",
   });
-  input.addEventListener("input", () => {
-    clearTimeout(timer);
-    timer = setTimeout(search, TYPING_PAUSE_MILLISECONDS);
-  });
+  input.addEventListener("input", afterTyping(search));
+  // A button such as Export acts on what the box shows.
+  input.addEventListener("blur", search);
   input.addEventListener("keydown", (event) => {
     if (event.key !== "Enter") return;
     event.preventDefault();

@@ -2,10 +2,12 @@
 
 import { ApiError, isOutcomeUnknown } from "../api/error.js";
 import { may } from "../app/own-access.js";
-import { href, reload } from "../app/router.js";
+import { href } from "../app/router.js";
+import { confirmReload, markEdited } from "../app/unsaved.js";
 import { button, ignoreDoubleClick } from "./buttons.js";
 import { fill, h } from "./dom.js";
-import { validate } from "./fields.js";
+import { faultsOf } from "./faults.js";
+import { showError, validate } from "./fields.js";
 import { InputError, problem } from "./problem.js";
 
 /**
@@ -26,6 +28,8 @@ export function form({ content, actions, submit }) {
   );
   buttons.addEventListener("click", ignoreDoubleClick, true);
   let isLocked = false;
+  /** @type {import("./faults.js").Fault[]} */
+  let faults = [];
 
   /** @param {"locked" | "unlocked"} state */
   function setLock(state) {
@@ -41,7 +45,9 @@ export function form({ content, actions, submit }) {
   /** @param {SubmitEvent} event */
   async function onsubmit(event) {
     event.preventDefault();
-    if (isLocked || !validate(element)) return;
+    if (isLocked) return;
+    for (const { control } of faults) if (control) showError(control, "");
+    if (!validate(element)) return;
     fill(feedback);
     setLock("locked");
     element.ariaBusy = "true";
@@ -51,7 +57,11 @@ export function form({ content, actions, submit }) {
     } catch (error) {
       // A change that might have been made stays locked until the user decides to repeat it.
       if (!isOutcomeUnknown(error)) unlock();
-      fill(feedback, problem(error, error instanceof ApiError && isLocked && recoveryActions(error, unlock)));
+      faults = faultsOf(error, element);
+      for (const { control, remedy = "The server did not accept this value." } of faults) {
+        if (control) showError(control, remedy);
+      }
+      fill(feedback, problem(error, error instanceof ApiError && isLocked && recoveryActions(error, unlock), faults));
       feedback.scrollIntoView({ block: "center" });
     } finally {
       element.ariaBusy = null;
@@ -82,7 +92,7 @@ function recoveryActions(error, unlock) {
   const audit = href(["audit"], { operation: error.details.operation?.split(":")[1] });
   return [
     may("cloudtrail:LookupEvents") && h("a", { class: "button", href: audit, target: "_blank" }, "Check event history"),
-    button("Reload page", reload),
+    button("Reload page", confirmReload),
     button("Allow another attempt", unlock),
   ];
 }
@@ -92,6 +102,6 @@ function recoveryActions(error, unlock) {
  * @param {HTMLFormElement} element
  */
 export function protectInput(element) {
-  element.addEventListener("input", () => element.toggleAttribute("data-edited", true));
+  element.addEventListener("input", markEdited);
   return element;
 }

@@ -10,7 +10,6 @@ import { pagedTable } from "./table.js";
 /** @typedef {{ name: string, value: string, detail?: Child }} Suggestion */
 
 const PAGE_SIZE = 5;
-const REQUESTS_MAX = 10;
 
 /**
  * @param {string} label
@@ -40,11 +39,10 @@ export function picker(label, hint, suggest, attributes = {}, onChoose) {
     source: () => suggest(value()),
     empty: () => emptyState("No suggestions"),
     pageSize: PAGE_SIZE,
-    requestsMax: REQUESTS_MAX,
   });
   control.addEventListener("input", () => {
     clearTimeout(timer);
     timer = setTimeout(() => control.isConnected && list.refresh(), TYPING_PAUSE_MILLISECONDS);
   });
-  return { element: [field(label, control, hint), list.element], value };
+  return { element: [field(label, control, hint), list.element], control, value };
 }

@@ -43,19 +43,52 @@ const CAUSES = [
   ],
   [/^SignInFailed/, "You were not signed in"],
   [/^Throttling/, "Too many requests", "Wait a moment and try again."],
-  [/^MalformedPolicy/, "The policy is not valid"],
+  [/^MalformedPolicy/, "The policy is not valid", "Correct the policy, and check that its users and roles exist."],
   [/^MfaDeviceRequired/, "An MFA device is required"],
-  [/^((Entity|Parameter)?AlreadyExists|ResourceExists)/, "The name is already in use"],
-  [/^DeleteConflict/, "It is still in use"],
+  [/^((Entity|Parameter)?AlreadyExists|ResourceExists)/, "The name is already in use", "Choose another name."],
+  [/^DeleteConflict/, "It is still in use", "Remove what is attached to it, and try again."],
   [
     /^InvalidAuthenticationCode/,
     "The codes were not accepted",
     "Enter two consecutive codes, and check the device's clock.",
   ],
-  [/^InvalidKeyId$/, "The KMS key cannot be used", "It must exist, be enabled and be a symmetric encryption key."],
-  [/^(Validation|Invalid)|InvalidInput|PatternMismatch/, "The input is not valid"],
-  [/InvalidState|^Disabled/, "The resource's state does not allow this"],
-  [/^(Parameter\w*)?LimitExceeded/, "A quota is exceeded"],
+  [
+    /^(InvalidKeyId$|EncryptionFailure)/,
+    "The KMS key cannot be used",
+    "It must exist, be enabled and be a symmetric encryption key.",
+  ],
+  [
+    /^DecryptionFailure/,
+    "The value cannot be decrypted",
+    "Check that its KMS key is enabled, and that you may use it.",
+  ],
+  [
+    /^IncorrectKeyMaterial/,
+    "This is the wrong key material",
+    "Check the file under Wrapped key material, and the import type.",
+  ],
+  [
+    /^InvalidCiphertext/,
+    "The key material cannot be unwrapped",
+    "Wrap material of the key's spec with the wrapping key and algorithm that belong to this import token.",
+  ],
+  [
+    /^(Invalid|Expired)ImportToken/,
+    "The import token is not valid",
+    "Generate a new wrapping key, and wrap the material again.",
+  ],
+  [
+    /^(Validation|Invalid|Tag)|InvalidInput|PatternMismatch/,
+    "The input is not valid",
+    "Correct it as the server describes below.",
+  ],
+  [/^Disabled/, "The key is disabled", "Enable the key, and try again."],
+  [/InvalidState/, "The resource's state does not allow this", "Open the resource again to see its state."],
+  [
+    /^(Parameter\w*)?LimitExceeded/,
+    "A quota is exceeded",
+    "Remove what is no longer needed, or ask the server's operator about the quota.",
+  ],
 ];
 
 /** Input that the console rejects before it sends a request. */
@@ -75,9 +108,11 @@ export class InputError extends Error {
 /**
  * @param {unknown} error
  * @param {Child} [actions]
+ * @param {import("./faults.js").Fault[]} [faults] The fields that the error is about.
  */
-export function problem(error, actions) {
-  const [title, remedy] = describe(error);
+export function problem(error, actions, faults = []) {
+  const [title, general] = describe(error);
+  const remedy = faults.map((fault) => `${fault.label}: ${fault.remedy ?? general}`).join(" ") || general;
   const details = error instanceof ApiError ? error.details : undefined;
   const source = details?.status && [
     details.code,
@@ -91,14 +126,15 @@ export function problem(error, actions) {
     actions,
     encoded && may("sts:DecodeAuthorizationMessage") && button("Show reason", () => decode(encoded, reason)),
   ].filter(Boolean);
-  const message = !hasCode(error, /^DuplicateRequest/) && (error instanceof Error ? error.message : String(error));
+  const text = error instanceof Error ? error.message : String(error);
+  const message = !hasCode(error, /^DuplicateRequest/) && text !== details?.code && text;
   const cause = ownCause(error, remedy);
   const element = notice(
     isDenied(error) || isOutcomeUnknown(error) ? "warning" : "danger",
     title,
     cause ?? remedy,
     // The service's own words are then only for the administrator who is asked.
-    cause && isDenied(error) ? h("small", {}, message) : message,
+    (cause && isDenied(error)) || faults[0]?.remedy ? h("small", {}, message) : message,
     source && h("small", {}, source.filter(Boolean).join(" · ")),
     buttons.length > 0 && [h("div", { class: "actions" }, buttons), reason],
   );
@@ -151,7 +187,12 @@ const needsApproval = (error) => error.message.includes("needs approval");
 export function unknown(error) {
   const operation = error instanceof ApiError ? error.details.operation : undefined;
   const cause = isDenied(error) ? `${operation} is denied` : describe(error)[0];
-  return h("span", { class: "unknown", title: cause }, muted("Unknown"), h("small", {}, ` ${cause}`));
+  return h(
+    "span",
+    { class: isDenied(error) ? "unknown" : "unknown failed", title: cause },
+    muted("Unknown"),
+    h("small", {}, ` ${cause}`),
+  );
 }
 
 /**
@@ -161,7 +202,7 @@ export function unknown(error) {
 function describe(error) {
   if (error instanceof InputError) return [error.title];
   if (!(error instanceof ApiError)) return ["Something went wrong"];
-  if (isSealed(error)) return ["The server is sealed"];
+  if (isSealed(error)) return ["The server is sealed", "Ask the server's operator to unseal it."];
   if (isOutcomeUnknown(error)) {
     return ["The outcome is unknown", "No response arrived, so the change might have been made. It was not repeated."];
   }
@@ -180,7 +221,12 @@ function describe(error) {
   }
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
-  return [title ?? "The request failed", remedy];
+  if (title) return [title, remedy];
+  const isOfServer = (error.details.status ?? 0) >= 500;
+  return [
+    "The request failed",
+    isOfServer ? "Try again. If it fails again, give the request ID below to the server's operator." : undefined,
+  ];
 }
 
 /** @param {number | undefined} seconds */

@@ -1,10 +1,10 @@
 // Tables. A paged table requests only as much of a list as it shows, and renders cells only for visible rows.
 
-import { button, iconButton } from "./buttons.js";
+import { button, iconButton, rowButton } from "./buttons.js";
 import { orDash } from "./content.js";
 import { fill, h } from "./dom.js";
 import { number } from "./format.js";
-import { skeleton } from "./loading.js";
+import { pausedSearch, skeleton } from "./loading.js";
 import { problem } from "./problem.js";
 
 /**
@@ -20,7 +20,6 @@ import { problem } from "./problem.js";
  * @property {() => AsyncGenerator<T[], T[]>} source
  * @property {() => Child} empty
  * @property {Child} [toolbar]
- * @property {() => void} [retry] Replaces `refresh` after an error, for a source that caches its pages.
  * @property {() => number} [total] The length of the list, if the server has counted it.
  * @property {number} [pageSize]
  * @property {number} [requestsMax] Requests after which a sparse search pauses until the user continues it.
@@ -55,7 +54,7 @@ export function table(label, columns, rows, empty) {
  * @returns {{ element: HTMLElement, refresh: () => void }}
  */
 export function pagedTable(options) {
-  const { label, columns, source, empty, toolbar, retry, pageSize = PAGE_SIZE, requestsMax = Infinity } = options;
+  const { label, columns, source, empty, toolbar, pageSize = PAGE_SIZE, requestsMax = Infinity } = options;
   const body = h("tbody");
   const grid = frame(label, columns, body);
   const message = h("div", { class: "table-message" });
@@ -68,7 +67,7 @@ export function pagedTable(options) {
     message,
     footer.element,
   );
-  explainUnknown(body, grid);
+  explainUnknown(body, grid, () => refresh());
   let list = cursor(source());
   let start = 0;
   let generation = 0;
@@ -94,10 +93,9 @@ export function pagedTable(options) {
       if (!element.isConnected && requests > 0) break;
     }
     element.ariaBusy = null;
-    if (list.error) draw(problem(list.error, button("Retry", retry ?? refresh)));
-    else if (isWanted()) {
-      draw(h("div", { class: "more" }, "The search has not reached the end yet.", button("Continue search", load)));
-    } else draw(list.rows.length === 0 && empty());
+    if (list.error) draw(problem(list.error, button("Retry", refresh)));
+    else if (isWanted()) draw(pausedSearch(load));
+    else draw(list.rows.length === 0 && empty());
   }
 
   /** @param {number} first */
@@ -123,13 +121,18 @@ export const rowActions = (...actions) => h("span", { class: "row-actions" }, ac
  * Names the causes of unknown cells once, above the table.
  * @param {HTMLElement} body
  * @param {HTMLElement} grid
+ * @param {() => void} retry
  */
-function explainUnknown(body, grid) {
+function explainUnknown(body, grid, retry) {
   const summary = h("p", { class: "description table-note" });
   grid.before(summary);
   new MutationObserver(() => {
     const causes = new Set([...body.querySelectorAll(".unknown")].map((cell) => cell.getAttribute("title")));
-    fill(summary, causes.size > 0 && `Some values are unknown: ${[...causes].join("; ")}.`);
+    fill(
+      summary,
+      causes.size > 0 && `Some values are unknown: ${[...causes].join("; ")}. `,
+      body.querySelector(".failed") && rowButton("Retry", "the unknown values", retry),
+    );
   }).observe(body, { childList: true, subtree: true });
 }
 

@@ -2,7 +2,9 @@
 
 import { localArn } from "../api/arn.js";
 import { call } from "../api/client.js";
+import { optional } from "../api/error.js";
 import { pages } from "../api/pages.js";
+import { withKeyAliases } from "../app/links.js";
 import { may } from "../app/own-access.js";
 import { href } from "../app/router.js";
 import { button, download, link } from "../ui/buttons.js";
@@ -12,6 +14,7 @@ import {
   copyable,
   emptyState,
   mono,
+  notice,
   page,
   panel,
   properties,
@@ -21,7 +24,7 @@ import {
 import { h } from "../ui/dom.js";
 import { searchableTable } from "../ui/filters.js";
 import { DAY_SECONDS, date, dateTime, humanize, nowSeconds, relativeTime } from "../ui/format.js";
-import { loaded } from "../ui/loading.js";
+import { lazy, loaded } from "../ui/loading.js";
 import { issuedCertificates } from "./issued-certificates.js";
 
 const EXPIRY_WARNING_SECONDS = 90 * DAY_SECONDS;
@@ -37,7 +40,7 @@ export function authorityList() {
     columns: [
       ["Subject", (ca) => [link(authorityName(ca), authorityHref(ca)), h("small", { class: "mono" }, idOf(ca))]],
       ["Type", (ca) => humanize(ca.Type), "nowrap"],
-      ["Status", (ca) => stateBadge(ca.Status)],
+      ["Status", (ca) => lazy(listedBadge(ca))],
       ["Key algorithm", (ca) => ca.CertificateAuthorityConfiguration.KeyAlgorithm, "nowrap"],
       ["Expiration date", (ca) => date(ca.NotAfter)],
       ["Expires", expiry],
@@ -86,8 +89,10 @@ export async function authorityPage(id) {
     {
       title: authorityName(ca),
       parents: [["Certificate authorities", href(["authorities"])]],
-      badge: stateBadge(ca.Status),
+      badge: authorityBadge(ca, KeyObstacle),
     },
+    isObstructed(ca, KeyObstacle) &&
+      notice("danger", "This CA issues no certificates and no CRLs", withKeyAliases(KeyObstacle ?? "")),
     panel(
       { title: "General" },
       properties(
@@ -113,6 +118,23 @@ export async function authorityPage(id) {
           : emptyState("No certificate", "The CA becomes active when you import its certificate."),
       ),
   );
+}
+
+/**
+ * A CA stays active, as in AWS, while its key cannot be used.
+ * @type {(ca: CertificateAuthority, keyObstacle?: string) => boolean}
+ */
+const isObstructed = (ca, keyObstacle) => ca.Status === "ACTIVE" && Boolean(keyObstacle);
+
+/** @type {(ca: CertificateAuthority, keyObstacle?: string) => Child} */
+const authorityBadge = (ca, keyObstacle) =>
+  isObstructed(ca, keyObstacle) ? status("danger", "Cannot sign") : stateBadge(ca.Status);
+
+/** Only the description of a CA says whether it can sign. @param {CertificateAuthority} ca */
+async function listedBadge(ca) {
+  if (ca.Status !== "ACTIVE") return authorityBadge(ca);
+  const described = call("acm-pca:DescribeCertificateAuthority", { CertificateAuthorityArn: ca.Arn });
+  return authorityBadge(ca, (await optional(described, /^AccessDenied/))?.KeyObstacle);
 }
 
 /** @param {CertificateAuthority} ca */

@@ -1,16 +1,17 @@
 // Buckets and their settings. The console's port serves no objects.
 
 import { call } from "../api/client.js";
-import { optional } from "../api/error.js";
+import { ApiError, isDenied, optional } from "../api/error.js";
 import { pages } from "../api/pages.js";
-import { keyLink } from "../app/links.js";
+import { may } from "../app/own-access.js";
 import { href, route } from "../app/router.js";
 import { link } from "../ui/buttons.js";
 import { card, codeBlock, emptyState, page, panel, properties, stateBadge, status } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { searchableTable } from "../ui/filters.js";
 import { date, humanize, indentJson } from "../ui/format.js";
-import { lazy, loaded } from "../ui/loading.js";
+import { lazy, loaded, redirect } from "../ui/loading.js";
+import { keyWithState } from "./keys/key.js";
 
 /** @typedef {Pick<Bucket, "Name" | "BucketRegion">} BucketName */
 
@@ -52,8 +53,10 @@ export function bucketList() {
 }
 
 /** @param {string} Name */
-export function bucketPage(Name) {
-  const bucket = { Name, BucketRegion: route().region };
+export async function bucketPage(Name) {
+  const here = location.hash;
+  const bucket = { Name, BucketRegion: await regionOf(Name) };
+  if (bucket.BucketRegion !== route(here).region) return redirect(here, Name, bucketHref(bucket));
   const input = { Bucket: Name };
   const versioning = call("s3:GetBucketVersioning", input).then(({ Status }) => stateBadge(Status ?? "Disabled"));
   async function publicAccess() {
@@ -90,11 +93,26 @@ export function bucketPage(Name) {
   );
 }
 
+/**
+ * Neither the name nor the ARN of a bucket has its Region, but S3 names it in every error.
+ * @param {string} Bucket
+ */
+async function regionOf(Bucket) {
+  const { region } = route();
+  try {
+    await call(may("s3:GetEncryptionConfiguration") ? "s3:GetBucketEncryption" : "s3:GetBucketPolicy", { Bucket });
+  } catch (error) {
+    if (error instanceof ApiError && error.details.bucketRegion) return error.details.bucketRegion;
+    if (!isDenied(error)) throw error;
+  }
+  return region;
+}
+
 /** @param {BucketName} bucket */
 async function encryption(bucket) {
   const rule = await defaultEncryption(bucket);
   if (!rule?.SSEAlgorithm.startsWith("aws:kms")) return "SSE-S3";
-  return ["SSE-KMS with ", keyLink(rule.KMSMasterKeyID || "alias/aws/s3", bucket.BucketRegion)];
+  return ["SSE-KMS with ", keyWithState(rule.KMSMasterKeyID || "alias/aws/s3", bucket.BucketRegion)];
 }
 
 /** @param {BucketName} bucket */

@@ -4,14 +4,14 @@ import { call } from "../api/client.js";
 import { hasCode, isDenied } from "../api/error.js";
 import { collect, pages } from "../api/pages.js";
 import { session } from "../api/worker.js";
-import { KEY_ID, pathHref } from "../app/links.js";
+import { keyReference, pathHref } from "../app/links.js";
 import { isOnlyShared, may, ownAccess } from "../app/own-access.js";
-import { href } from "../app/router.js";
-import { link, linkButton } from "../ui/buttons.js";
-import { card, emptyState, page } from "../ui/content.js";
+import { href, reload } from "../app/router.js";
+import { button, link, linkButton } from "../ui/buttons.js";
+import { card, emptyState, notice, page } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { humanize } from "../ui/format.js";
-import { skeleton } from "../ui/loading.js";
+import { redirect } from "../ui/loading.js";
 import { problem } from "../ui/problem.js";
 import { table } from "../ui/table.js";
 import { isPrefix } from "./access/permission.js";
@@ -31,10 +31,7 @@ const ABSENT = /NotFound|^NoSuch|^Validation|^Invalid(Arn|AliasName|Filter|Input
 export async function findPage(name) {
   const here = location.hash;
   const { matches, errors } = await search(name);
-  if (matches.length === 1 && errors.length === 0) {
-    if (location.hash === here) location.replace(matches[0].address);
-    return page({ title: name }, h("div", { "aria-busy": "true" }, card(skeleton())));
-  }
+  if (matches.length === 1 && errors.length === 0) return redirect(here, name, matches[0].address);
   const guesses = [
     linkButton("Open as a key", href(["keys", keyReference(name)])),
     linkButton("Open as a secret", href(["secrets", name])),
@@ -49,13 +46,10 @@ export async function findPage(name) {
   const columns = [["Resource", ({ kind, address }) => link(`${kind} ${name}`, address)]];
   return page(
     { title: name, description: "The resources with this name." },
-    errors.map((error) => problem(error)),
-    card(table("Matches", columns, matches, nothing)),
+    errors.length > 0 && [notice("warning", "The search is incomplete"), problem(errors[0], button("Retry", reload))],
+    (matches.length > 0 || errors.length === 0) && card(table("Matches", columns, matches, nothing)),
   );
 }
-
-/** @param {string} name */
-const keyReference = (name) => (KEY_ID.test(name) || name.startsWith("alias/") ? name : `alias/${name}`);
 
 /** @param {string} name */
 async function search(name) {

@@ -2,7 +2,7 @@
 
 import { call } from "../api/client.js";
 import { navigate } from "../app/router.js";
-import { notice } from "../ui/content.js";
+import { note, notice } from "../ui/content.js";
 import { confirmChange } from "../ui/dialog.js";
 import { diff } from "../ui/diff.js";
 import { parseJsonInput } from "../ui/form.js";
@@ -11,8 +11,12 @@ import { InputError } from "../ui/problem.js";
 
 /** Warns of mistyped actions. A failed check must not keep a policy from being saved. @param {string} policy */
 export async function unknownActions(policy) {
-  const { Warnings } = await call("strongroom:CheckPolicy", { Policy: policy }).catch(() => ({ Warnings: [] }));
-  return Warnings.length > 0 && notice("warning", "This policy has unknown actions", Warnings.join(" · "));
+  try {
+    const { Warnings } = await call("strongroom:CheckPolicy", { Policy: policy });
+    return Warnings.length > 0 && notice("warning", "This policy has unknown actions", Warnings.join(" · "));
+  } catch {
+    return note("The names of the actions could not be checked.");
+  }
 }
 
 /**

@@ -1,26 +1,31 @@
 // The key report: its findings, and its export. The server renders the files.
 
 import { call } from "../api/client.js";
-import { mapPages, pages } from "../api/pages.js";
+import { accumulate, onePage } from "../api/pages.js";
 import { session } from "../api/worker.js";
 import { resourceHref } from "../app/links.js";
-import { route } from "../app/router.js";
+import { parameter, route } from "../app/router.js";
 import { link, menu, menuItem } from "../ui/buttons.js";
-import { emptyState, page, panel, status } from "../ui/content.js";
+import { emptyState, page, panel, status, withCode } from "../ui/content.js";
 import { fill, h } from "../ui/dom.js";
 import { exportFile } from "../ui/export.js";
-import { searchableTable, selectFilter } from "../ui/filters.js";
+import { matches, noMatches, refreshButton, searchFilter, selectFilter } from "../ui/filters.js";
 import { humanize } from "../ui/format.js";
+import { searchProgress } from "../ui/loading.js";
+import { pagedTable } from "../ui/table.js";
 
 const FORMATS = { executive: "Executive summary (HTML)", html: "Printable page (HTML)", csv: "CSV", json: "JSON" };
 const TONES = /** @type {const} */ ({ high: "danger", medium: "warning", low: "info", unknown: "neutral" });
 const SEVERITIES = Object.keys(TONES);
-/** The responses that are sorted together. Each covers up to 1,000 keys or users. */
-const BATCH_PAGES = 11;
-const PARTLY_SORTED = " This list is too long to sort as a whole. Choose a severity to see all of its findings.";
+/** The first response covers few resources, so that the first rows take as long in any account. */
+const FIRST_RESOURCES = 50;
+/** A later one covers up to 1,000. After this many, the search pauses until the user continues it. */
+const REQUESTS_MAX = 50;
+const collator = new Intl.Collator("en");
 
 export function reportPage() {
-  const order = h("strong");
+  const progress = h("div");
+  let known = { rows: /** @type {ReportFinding[]} */ ([]), isComplete: false };
   const refresh = () => findings.refresh();
   const severity = selectFilter(
     "Severity",
@@ -28,31 +33,50 @@ export function reportPage() {
     [["", "All severities"], ...options(SEVERITIES, humanize)],
     refresh,
   );
-  const unused = daysFilter("Unused after", "unused", ["30", "45", "90", "180", "365"], "90", refresh);
-  const rotation = daysFilter("Rotation due after", "rotation", ["90", "180", "365", "730", "1095"], "365", refresh);
+  const unused = daysFilter("Unused after", "unused", ["30", "45", "90", "180", "365"], "90", read);
+  const rotation = daysFilter("Rotation due after", "rotation", ["90", "180", "365", "730", "1095"], "365", read);
   const thresholds = () => ({ UnusedDays: Number(unused.value), RotationDays: Number(rotation.value) });
-  /** @type {ReturnType<typeof searchableTable>} */
-  const findings = searchableTable({
+  /** @param {ReportFinding} row */
+  const isWanted = (row) =>
+    ["", row.Severity].includes(severity.value) &&
+    matches([row.Title, row.Name, row.Resource, row.Detail].join("\n"), parameter("search"));
+  function empty() {
+    if (!known.isComplete) return undefined;
+    if (parameter("search")) return noMatches(parameter("search"));
+    return emptyState(severity.value ? "No findings of this severity" : "No findings");
+  }
+  /** @type {ReturnType<typeof pagedTable>} */
+  const findings = pagedTable({
     label: "Findings",
-    searchLabel: "Search findings",
-    source: () =>
-      mapPages(
-        inBatches(
-          pages("strongroom:GetKeyReport", thresholds(), (response) => response.Findings),
-          () => fill(order, PARTLY_SORTED),
-        ),
-        (rows) => rows.filter((row) => !severity.value || row.Severity === severity.value).sort(bySeverity),
-      ),
+    source: () => onePage(known.rows.filter(isWanted)),
     columns: [
       ["Resource", resourceName],
       ["Finding", (row) => row.Title, "nowrap"],
       ["Severity", (row) => status(TONES[row.Severity], humanize(row.Severity)), "nowrap"],
-      ["Detail", (row) => row.Detail],
+      ["Detail", (row) => withCode(row.Detail)],
     ],
-    text: (row) => [row.Title, row.Name, row.Resource, row.Detail].join("\n"),
-    empty: () => emptyState(severity.value ? "No findings of this severity" : "No findings"),
-    toolbar: [severity, unused, rotation],
+    empty,
+    toolbar: [searchFilter("Search findings", refresh), severity, unused, rotation, refreshButton(read)],
   });
+
+  function read() {
+    // A late response to an earlier search must not replace this one.
+    const own = (known = { rows: /** @type {ReportFinding[]} */ ([]), isComplete: false });
+    /** @type {(rows: ReportFinding[], isComplete: boolean) => void} */
+    function update(rows, isComplete) {
+      // A refresh returns to the first page.
+      const hasChanged = rows.length !== own.rows.length || (isComplete && !rows.some(isWanted));
+      Object.assign(own, { rows: rows.sort(bySeverity), isComplete });
+      if (own === known && hasChanged) refresh();
+    }
+    refresh();
+    fill(
+      progress,
+      searchProgress(() => accumulate(findingPages(thresholds())), update, REQUESTS_MAX),
+    );
+  }
+
+  read();
   const exports = Object.entries(FORMATS).map(([format, label]) => menuItem(label, () => save(format, thresholds())));
   return page(
     {
@@ -63,31 +87,27 @@ export function reportPage() {
     panel(
       {
         title: "Findings",
-        description: [
-          "An export has all findings, and who can use each key, secret, parameter, KMIP space and HSM key.",
-          order,
-        ],
+        description: "An export has all findings, and who can use each key, secret, parameter, KMIP space and HSM key.",
       },
       findings.element,
+      progress,
     ),
   );
 }
 
 /**
- * @param {AsyncGenerator<ReportFinding[], ReportFinding[]>} source
- * @param {() => void} onSplit Called if there is more than one batch.
+ * @param {object} thresholds
  * @returns {AsyncGenerator<ReportFinding[], ReportFinding[]>}
  */
-async function* inBatches(source, onSplit) {
+async function* findingPages(thresholds) {
+  const { region } = route();
+  /** @type {object} */
+  let position = { Limit: FIRST_RESOURCES };
   for (;;) {
-    const batch = [];
-    while (batch.length < BATCH_PAGES) {
-      const { done, value } = await source.next();
-      batch.push(value);
-      if (done) return batch.flat();
-    }
-    onSplit();
-    yield batch.flat();
+    const { Findings = [], NextMarker } = await call("strongroom:GetKeyReport", { ...thresholds, ...position }, region);
+    if (!NextMarker) return Findings;
+    yield Findings;
+    position = { Marker: NextMarker };
   }
 }
 
@@ -115,7 +135,7 @@ function daysFilter(label, name, choices, fallback, onChange) {
  * @param {ReportFinding} b
  */
 function bySeverity(a, b) {
-  return SEVERITIES.indexOf(a.Severity) - SEVERITIES.indexOf(b.Severity) || a.Name.localeCompare(b.Name);
+  return SEVERITIES.indexOf(a.Severity) - SEVERITIES.indexOf(b.Severity) || collator.compare(a.Name, b.Name);
 }
 
 /** @param {ReportFinding} finding */
@@ -142,5 +162,5 @@ function save(Format, thresholds) {
     } while (Marker);
   }
   const ending = Format === "executive" ? "-executive.html" : `.${Format}`;
-  return exportFile(`key-report-${session().account}-${region}${ending}`, "keys", chunks());
+  return exportFile(`key-report-${session().account}-${region}${ending}`, "keys", chunks);
 }

@@ -69,6 +69,7 @@ function errorDetails({ status, headers }, body) {
     status,
     requestId: headers.get("x-amzn-requestid") ?? headers.get("x-amz-request-id") ?? undefined,
     encodedMessage: headers.get("x-strongroom-encoded-authorization-message") ?? undefined,
+    bucketRegion: headers.get("x-amz-bucket-region") ?? undefined,
     skewSeconds: Number.isNaN(serverTime) ? undefined : (Date.now() - serverTime) / 1000,
   };
 }

@@ -3,7 +3,7 @@
 
 import { call } from "../../api/client.js";
 import { ApiError, isOutcomeUnknown } from "../../api/error.js";
-import { collect, pages } from "../../api/pages.js";
+import { concatPages, mapPages, onePage, pages } from "../../api/pages.js";
 import { session } from "../../api/worker.js";
 import { may, ownAccess } from "../../app/own-access.js";
 import { href, navigate, reload, route } from "../../app/router.js";
@@ -11,7 +11,7 @@ import { button, rowButton, submitButton } from "../../ui/buttons.js";
 import { codeBlock, lines, note, notice, withCode } from "../../ui/content.js";
 import { openDialog } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
-import { field, input, select, setOptions } from "../../ui/fields.js";
+import { checkbox, field, input, select, setOptions } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
 import { form } from "../../ui/form.js";
 import { DAY_SECONDS, duration } from "../../ui/format.js";
@@ -153,21 +153,25 @@ function give(Principal) {
     select(Object.entries(LEVELS.secret)),
     select(endOptions(Infinity)),
   ];
-  type.addEventListener("input", () =>
-    setOptions(level, Object.entries(LEVELS[/** @type {AssetType} */ (type.value)])),
-  );
+  const future = checkbox("It is yet to be created, so give access in advance");
+  type.addEventListener("input", () => {
+    setOptions(level, Object.entries(LEVELS[/** @type {AssetType} */ (type.value)]));
+    future.element.hidden = type.value === "key";
+  });
   changeDialog({
     operation: "strongroom:AllowAccess",
     title: `Give access to ${Principal}`,
     content: [
       field("Type", type),
       field("Name", name, "A name, a folder such as shop/*, or the alias or ID of a key."),
+      future.element,
       h("div", { class: "field-row" }, field("Access", level), field("Ends", end)),
     ],
     request: () => ({
       Principal,
       Resources: [{ Type: type.value, Name: name.value.trim(), Level: level.value }],
       DurationSeconds: Number(end.value) || undefined,
+      Future: future.control.checked,
     }),
   });
 }
@@ -333,18 +337,18 @@ function recipientSuggestions() {
 }
 
 function principalSuggestions() {
-  // eslint-disable-next-line require-yield -- The last page is the return value.
-  async function* labels() {
-    const [users, groups, roles] = await Promise.all([
-      may("iam:ListUsers") ? collect(userPages()) : [],
-      may("iam:ListGroups") ? collect(groupPages()) : [],
-      may("iam:ListRoles") ? collect(rolePages()) : [],
-    ]);
-    return [
-      ...users.map((user) => `user/${user.UserName}`),
-      ...groups.map((group) => `group/${group.GroupName}`),
-      ...roles.map((role) => `role/${role.RoleName}`),
-    ];
-  }
+  /**
+   * @template T
+   * @param {string} action
+   * @param {() => AsyncGenerator<T[], T[]>} list
+   * @param {(item: T) => string} label
+   */
+  const listed = (action, list, label) => (may(action) ? mapPages(list(), (page) => page.map(label)) : onePage([]));
+  const labels = () =>
+    [
+      listed("iam:ListUsers", userPages, (user) => `user/${user.UserName}`),
+      listed("iam:ListGroups", groupPages, (group) => `group/${group.GroupName}`),
+      listed("iam:ListRoles", rolePages, (role) => `role/${role.RoleName}`),
+    ].reduce((first, second) => concatPages(first, second));
   return suggestions(labels, (label) => ({ name: label, value: label }));
 }

@@ -4,13 +4,11 @@ import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { onePage } from "../../api/pages.js";
 import { parameter, route } from "../../app/router.js";
-import { button } from "../../ui/buttons.js";
 import { chips, emptyState, lines, withCode } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { matches, noMatches, searchFilter } from "../../ui/filters.js";
 import { humanize } from "../../ui/format.js";
-import { skeleton } from "../../ui/loading.js";
-import { problem } from "../../ui/problem.js";
+import { searchProgress } from "../../ui/loading.js";
 import { pagedTable } from "../../ui/table.js";
 import { removeButton } from "./change.js";
 import { outsiderLabel, readOutsiders, separateOutsiders } from "./outsiders.js";
@@ -39,11 +37,10 @@ const collator = new Intl.Collator("en", { numeric: true });
 export function effectiveTable(question, onResponse) {
   const isOfResource = "Resource" in question;
   const { region } = route();
-  const [notes, progress] = [h("div", { class: "description table-notes" }), h("div", { class: "table-notes" })];
-  let source = findings(question, region);
+  const notes = h("div", { class: "description table-notes" });
   /** @type {Entry[]} */
   let entries = [];
-  let isComplete = false;
+  let [shown, isComplete] = [-1, false];
 
   function empty() {
     if (!isComplete) return undefined;
@@ -69,43 +66,29 @@ export function effectiveTable(question, onResponse) {
     toolbar: searchFilter(isOfResource ? "Search principals" : "Search resources", () => list.refresh()),
   });
 
-  async function load() {
-    progress.ariaBusy = "true";
-    fill(progress, skeleton());
-    try {
-      let shown = -1;
-      for (let requests = 0; !isComplete && requests < REQUESTS_MAX; requests++) {
-        const { done, value } = await source.next().finally(onResponse);
-        isComplete = Boolean(done);
-        fill(notes, lines(value.notes.map(withCode)));
-        // A refresh returns to the first page, and takes the focus from a row.
-        if (value.rows.length !== shown || (isComplete && entries.length === 0) || parameter("search")) {
-          entries = entriesOf(value.rows, isOfResource, region);
-          shown = value.rows.length;
-          list.refresh();
-        }
-        if (!progress.isConnected) break;
-      }
-      const more = button("Continue search", load);
-      fill(progress, !isComplete && h("div", { class: "more" }, "The search has not reached the end yet.", more));
-    } catch (error) {
-      source = findings(question, region);
-      fill(progress, problem(error, button("Retry", load)));
+  /** @type {(known: Findings, isDone: boolean) => void} */
+  function update(known, isDone) {
+    isComplete = isDone;
+    fill(notes, lines(known.notes.map(withCode)));
+    // A refresh returns to the first page, and takes the focus from a row.
+    if (known.rows.length !== shown || (isComplete && entries.length === 0) || parameter("search")) {
+      entries = entriesOf(known.rows, isOfResource, region);
+      shown = known.rows.length;
+      list.refresh();
     }
-    progress.ariaBusy = null;
   }
 
-  load();
-  return [notes, list.element, progress];
+  return [notes, list.element, searchProgress(() => findings(question, region, onResponse), update, REQUESTS_MAX)];
 }
 
 /**
  * Yields everything that is known after each response.
  * @param {Question} question
  * @param {string} region
+ * @param {() => void} [onResponse]
  * @returns {AsyncGenerator<Findings, Findings>}
  */
-async function* findings(question, region) {
+async function* findings(question, region, onResponse) {
   /** @type {EffectiveAccess[]} */
   let rows = [];
   /** @type {Set<string>} */
@@ -116,7 +99,7 @@ async function* findings(question, region) {
   let outsiders;
   const known = () => separateOutsiders({ rows, notes: [...notes] }, outsiders);
   for (;;) {
-    const page = await call("strongroom:ListEffectiveAccess", { ...question, ...position }, region);
+    const page = await call("strongroom:ListEffectiveAccess", { ...question, ...position }, region).finally(onResponse);
     rows = rows.concat(page.Access, page.Blocked ?? []);
     page.Notes.forEach((note) => notes.add(note));
     // An owner may not ask for them, and keeps the notes.

@@ -1,6 +1,7 @@
 // Explains a hypothetical call.
 
-import { rootArn } from "../../api/arn.js";
+import { keyReference } from "../../app/links.js";
+import { principalArn } from "../../app/principals.js";
 import { href, parameter, route } from "../../app/router.js";
 import { submitButton } from "../../ui/buttons.js";
 import { card, emptyState, page, panel } from "../../ui/content.js";
@@ -25,7 +26,6 @@ export function explainPage() {
   const principal = input({
     value: parameter("principal"),
     required: true,
-    placeholder: rootArn().replace("root", "user/name"),
   });
   const action = input({ value: parameter("action"), required: true, placeholder: "kms:Decrypt" });
   const resource = input({ value: parameter("resource"), placeholder: "alias/name" });
@@ -42,11 +42,11 @@ export function explainPage() {
       context: context.value(),
     };
     history.replaceState(null, "", explainHref(question));
-    return result.show(() =>
+    return result.show(async () =>
       explanation({
-        Principal: question.principal,
+        Principal: await principalArn(question.principal),
         Action: question.action,
-        Resource: question.resource,
+        Resource: question.resource && (question.resource === "*" ? "*" : keyReference(question.resource)),
         Context: toContext(question.context),
       }),
     );
@@ -62,7 +62,11 @@ export function explainPage() {
     );
   }
   const content = [
-    field("Principal", principal, "The ARN of a user, role or role session in this account, or a service name."),
+    field(
+      "Principal",
+      principal,
+      "The name or ARN of a user or role in this account, the ARN of a session, or a service name.",
+    ),
     field("Action", action),
     field(optionalLabel("Resource"), resource, "A key ID or alias, or the ARN of any resource in this account."),
     h("fieldset", {}, h("legend", {}, optionalLabel("Request context")), context.element),

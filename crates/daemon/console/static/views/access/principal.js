@@ -3,6 +3,7 @@
 import { call } from "../../api/client.js";
 import { onePage } from "../../api/pages.js";
 import { may } from "../../app/own-access.js";
+import { reload } from "../../app/router.js";
 import { button } from "../../ui/buttons.js";
 import { emptyState, lines, mono, muted, notice, panel } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
@@ -65,7 +66,7 @@ async function permissionTable(Principal) {
   const rows = [own, ...groups.flatMap((group) => group.Principals)].flatMap(rowsOf);
   const notes = h("div", { class: "stack table-notes" });
   const review = rows.length > 0 && may("cloudtrail:LookupEvents") ? readReview(Principal, notes) : undefined;
-  review?.catch((error) => fill(notes, problem(error)));
+  review?.catch((error) => fill(notes, problem(error, button("Retry", reload))));
   /** @param {Row} row */
   const useCell = (row) => (review ? lazy(review.then((found) => verdict(row, found))) : muted("Unknown"));
   /** @param {Row} row */

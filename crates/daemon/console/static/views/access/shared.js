@@ -1,13 +1,15 @@
 // The keys, secrets, parameters and folders that `allow` gave the signed-in person, who need not be able to list.
 
+import { isDenied } from "../../api/error.js";
 import { onePage, pages } from "../../api/pages.js";
 import { ownAccess } from "../../app/own-access.js";
-import { href, parameter } from "../../app/router.js";
-import { link, linkButton } from "../../ui/buttons.js";
+import { href, parameter, reload } from "../../app/router.js";
+import { button, link, linkButton } from "../../ui/buttons.js";
 import { card, chips, emptyState, note, page, panel } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { searchableTable } from "../../ui/filters.js";
 import { dateTime, humanize } from "../../ui/format.js";
+import { problem } from "../../ui/problem.js";
 import { pagedTable } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { deletionNote } from "../secrets/secret.js";
@@ -30,7 +32,8 @@ export function sharedHref(permission) {
 
 /** Returns false if nothing is shared. */
 export function sharedPanel() {
-  const { Permissions, OtherRegions } = ownAccess();
+  const { Permissions, OtherRegions, error } = ownAccess();
+  if (error && !isDenied(error)) return panel({ title: "Shared with you" }, problem(error, button("Retry", reload)));
   const rows = Permissions.toSorted((a, b) => a.Name.localeCompare(b.Name));
   const regions = OtherRegions.map((region) => link(region, href(["home"], {}, region)));
   const list = pagedTable({

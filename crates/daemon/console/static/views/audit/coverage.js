@@ -1,7 +1,7 @@
 // Says what a search included, and why it may have missed events.
 
 import { parseArn } from "../../api/arn.js";
-import { resourceLink } from "../../app/links.js";
+import { arnLink } from "../../app/links.js";
 import { href, route } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
 import { chips, lines, notice } from "../../ui/content.js";
@@ -46,7 +46,7 @@ export function replicaNotice(arns, filters) {
  */
 export function coverageNotes(search, coverage) {
   const [gaps, { start, synonyms, sessions }] = [gapsOf(search, coverage), coverage];
-  const shown = synonyms.slice(0, SYNONYMS_SHOWN).map((name, index) => [index > 0 && ", ", resourceLink(name)]);
+  const shown = synonyms.slice(0, SYNONYMS_SHOWN).map((name, index) => [index > 0 && ", ", arnLink(name)]);
   const hidden = synonyms.length - shown.length;
   return [
     gaps.length > 0 && notice("warning", "Events may be missing", lines(gaps)),

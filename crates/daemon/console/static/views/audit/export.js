@@ -37,7 +37,7 @@ function parametersOf(record) {
  * @param {"csv" | "jsonl"} format
  */
 export function exportEvents(search, format) {
-  return exportFile(`events.${format}`, "events", chunks(search, format));
+  return exportFile(`events.${format}`, "events", () => chunks(search, format));
 }
 
 /**

@@ -26,6 +26,13 @@ const EXAMPLES = {
   ReadOnly: "false",
 };
 /** @type {[string, string][]} */
+const RESULTS = [
+  ["", "Any result"],
+  ["success", "Success"],
+  ["denied", "Denied"],
+  ["failed", "Denied or failed"],
+];
+/** @type {[string, string][]} */
 const PERIODS = [
   ["", "Last 90 days"],
   ["3600", "Last hour"],
@@ -50,16 +57,16 @@ export function historyPage() {
         "No event matches these filters. IAM events are in us-east-1. This history omits calls on S3 objects, and calls without a valid signature or token. For a person who signs in with a token, only the token's subject finds every call.",
       ),
   });
+  const search = filters(list.refresh);
+  /** @param {"csv" | "jsonl"} format */
+  const save = (format) => search.apply() && exportEvents(currentSearch(), format);
   return page(
     {
       title: "Event history",
       description: "Management events of the last 90 days in this account and Region. IAM events are in us-east-1.",
-      actions: [
-        button("Export CSV", () => exportEvents(currentSearch(), "csv")),
-        button("Export JSON", () => exportEvents(currentSearch(), "jsonl")),
-      ],
+      actions: [button("Export CSV", () => save("csv")), button("Export JSON", () => save("jsonl"))],
     },
-    card(filters(list.refresh), notes, list.element),
+    card(search.element, notes, list.element),
   );
 }
 
@@ -108,15 +115,7 @@ function filters(refresh) {
   const names = nameFilters();
   const attribute = select(ATTRIBUTES, parameter("attribute"));
   const value = input({ value: parameter("value") });
-  const result = select(
-    [
-      ["", "Any result"],
-      ["success", "Success"],
-      ["denied", "Denied"],
-      ["failed", "Denied or failed"],
-    ],
-    parameter("result"),
-  );
+  const result = select(RESULTS, parameter("result"));
   const period = select(PERIODS, parameter("period"));
   const [start, end] = ["start", "end"].map((name) =>
     input({ type: "datetime-local", value: toLocalTime(parameter(name)) }),
@@ -129,15 +128,17 @@ function filters(refresh) {
     custom.hidden = period.value !== "custom";
   }
 
-  /** @param {Event} event */
-  function apply(event) {
-    event.preventDefault();
+  /** Searches for what the form shows. Returns false if that is not valid. */
+  function apply() {
     update();
-    if (!validate(element)) return;
+    if (!validate(element)) return false;
     const times = custom.hidden
       ? { start: undefined, end: undefined }
       : { start: toSeconds(start.value), end: toSeconds(end.value) };
-    if (Number(times.start) > Number(times.end)) return showError(end, "The end is before the start.");
+    if (Number(times.start) > Number(times.end)) {
+      showError(end, "The end is before the start.");
+      return false;
+    }
     const text = value.value.trim();
     setParameters({
       ...names.values(),
@@ -149,6 +150,13 @@ function filters(refresh) {
       reads: reads.control.checked ? "shown" : undefined,
     });
     refresh();
+    return true;
+  }
+
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    apply();
   }
 
   const row = h(
@@ -162,7 +170,7 @@ function filters(refresh) {
   );
   const element = h(
     "form",
-    { class: "stack", novalidate: true, onsubmit: apply, onchange: update },
+    { class: "stack", novalidate: true, onsubmit, onchange: update },
     names.element,
     row,
     custom,
@@ -170,7 +178,7 @@ function filters(refresh) {
   );
   for (const control of [result, period, reads.control]) control.addEventListener("change", apply);
   update();
-  return element;
+  return { element, apply };
 }
 
 /** @param {string} seconds */

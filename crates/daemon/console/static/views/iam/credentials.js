@@ -166,10 +166,12 @@ function enableDevice({ UserName }, { SerialNumber, Base32StringSeed, QRCodePNG 
   const code = () =>
     input({ required: true, inputmode: "numeric", pattern: "\\d{6}", "data-invalid": "Enter six digits." });
   const [first, second] = [code(), code()];
+  const steps = note("Scan the QR code or type the secret key. Then enter two consecutive codes.");
+  steps.dataset.leaveWarning = "The device is not registered yet, and you cannot see its secret key again.";
   confirmChange({
     title: "Set up the authenticator app",
     content: [
-      note("Scan the QR code or type the secret key. Then enter two consecutive codes."),
+      steps,
       h("img", { class: "qr-code", src: `data:image/png;base64,${QRCodePNG}`, alt: "QR code of the secret key" }),
       properties(["Secret key", copyable("secret key", atob(Base32StringSeed))]),
       h("div", { class: "field-row" }, field("First code", first), field("Second code", second)),

@@ -1,8 +1,7 @@
 // The account's IAM entities. IAM returns them in no particular order, so each page is sorted by name.
 
-import { collect, pages } from "../../api/pages.js";
+import { cachePages, mapPages, pages } from "../../api/pages.js";
 import { matches } from "../../ui/filters.js";
-import { shared } from "../../ui/loading.js";
 
 const PAGE = { MaxItems: 1000 };
 
@@ -20,6 +19,11 @@ export function groupPages() {
   );
 }
 
+/** @param {string} GroupName */
+export function memberPages(GroupName) {
+  return pages("iam:GetGroup", { ...PAGE, GroupName }, ({ Users }) => Users.map((user) => user.UserName).sort());
+}
+
 /** @param {string} Scope "Local" or "AWS". */
 export function policyPages(Scope) {
   return pages("iam:ListPolicies", { ...PAGE, Scope }, ({ Policies }) =>
@@ -34,10 +38,6 @@ export function policyPages(Scope) {
  * @param {(item: T) => import("../../ui/picker.js").Suggestion} describe
  */
 export function suggestions(list, describe) {
-  const all = shared(async () => (await collect(list())).map(describe));
-  /** @param {string} text */
-  return async function* (text) {
-    yield [];
-    return (await all()).filter(({ value }) => matches(value, text));
-  };
+  const all = cachePages(() => mapPages(list(), (items) => items.map(describe)));
+  return (/** @type {string} */ text) => mapPages(all(), (page) => page.filter(({ value }) => matches(value, text)));
 }

@@ -1,7 +1,6 @@
 // IAM groups and their members.
 
 import { call } from "../../api/client.js";
-import { collect, pages } from "../../api/pages.js";
 import { arnOf, ifAllowed } from "../../app/offers.js";
 import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
@@ -11,10 +10,9 @@ import { confirmChange } from "../../ui/dialog.js";
 import { searchableTable } from "../../ui/filters.js";
 import { date, dateTime } from "../../ui/format.js";
 import { picker } from "../../ui/picker.js";
-import { table } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { deleteGroup } from "./deletion.js";
-import { groupPages, suggestions, userPages } from "./directory.js";
+import { groupPages, memberPages, suggestions, userPages } from "./directory.js";
 import { SECTIONS, confirmRemoval, createGroup } from "./entity.js";
 import { policiesOf, policiesPanel } from "./policies.js";
 
@@ -44,8 +42,7 @@ export function groupList() {
 /** @param {string} GroupName */
 export async function groupPage(GroupName) {
   const { Group: group } = await call("iam:GetGroup", { GroupName, MaxItems: 1 });
-  const members = () =>
-    collect(pages("iam:GetGroup", { GroupName }, ({ Users }) => Users.map((user) => user.UserName)));
+
   return page(
     {
       title: group.GroupName,
@@ -58,7 +55,7 @@ export async function groupPage(GroupName) {
     ),
     tabs(
       ["permissions", "Permissions", () => policiesPanel("Group", GroupName, () => policiesOf("Group", GroupName))],
-      ["users", "Users", async () => membershipPanel("User", await members(), { GroupName })],
+      ["users", "Users", () => membershipPanel("User", () => memberPages(GroupName), { GroupName })],
     ),
   );
 }
@@ -66,7 +63,7 @@ export async function groupPage(GroupName) {
 /**
  * Lists the users of a group, or the groups of a user.
  * @param {"User" | "Group"} kind The kind that is listed.
- * @param {string[]} names
+ * @param {() => AsyncGenerator<string[], string[]>} names
  * @param {{ UserName: string } | { GroupName: string }} owner
  */
 export function membershipPanel(kind, names, owner) {
@@ -97,9 +94,10 @@ export function membershipPanel(kind, names, owner) {
     );
   // Both changes need a permission on the group.
   const groupArn = (name = "*") => arnOf("groups", "GroupName" in owner ? owner.GroupName : name);
-  const list = table(
-    `${kind}s`,
-    [
+  const list = searchableTable({
+    label: `${kind}s`,
+    searchLabel: `Search ${SECTIONS[kind]}`,
+    columns: [
       [`${kind} name`, (name) => link(name, href([SECTIONS[kind], name]))],
       [
         "Actions",
@@ -112,11 +110,12 @@ export function membershipPanel(kind, names, owner) {
         "shrink",
       ],
     ],
-    names.toSorted(),
-    emptyState(`No ${SECTIONS[kind]}`),
-  );
+    source: names,
+    text: (name) => name,
+    empty: () => emptyState(`No ${SECTIONS[kind]}`),
+  });
   return panel(
     { title: `${kind}s`, actions: ifAllowed(button(addition, add), "iam:AddUserToGroup", groupArn()) },
-    list,
+    list.element,
   );
 }

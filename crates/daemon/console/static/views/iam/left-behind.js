@@ -1,15 +1,17 @@
 // The values that a removed user knows, and the access that they gave: the lists of `strongroom user remove`.
 
-import { collect, pages } from "../../api/pages.js";
+import { accumulate, pages } from "../../api/pages.js";
 import { resourceHref } from "../../app/links.js";
-import { follow, href, parameter, reload } from "../../app/router.js";
+import { href, navigate, parameter, reload } from "../../app/router.js";
 import { button, link, linkButton, submitButton } from "../../ui/buttons.js";
-import { note, notice, page, panel, withCode } from "../../ui/content.js";
+import { note, notice, page, panel, stack, withCode } from "../../ui/content.js";
 import { openDialog } from "../../ui/dialog.js";
+import { fill } from "../../ui/dom.js";
 import { field, input } from "../../ui/fields.js";
 import { refreshButton } from "../../ui/filters.js";
 import { form } from "../../ui/form.js";
 import { dateTime } from "../../ui/format.js";
+import { searchProgress } from "../../ui/loading.js";
 import { table } from "../../ui/table.js";
 
 /** @typedef {Responses["strongroom:ListLeftBehind"]} Answer */
@@ -29,17 +31,20 @@ export function reviewRemovedUser() {
     form({
       content: field("User name", name, "For a person with single sign-on, the name under which they sign in."),
       actions: [button("Cancel", close, "plain"), submitButton("Review")],
-      submit: () => follow(leftBehindHref(name.value.trim())),
+      submit: () => navigate(leftBehindHref(name.value.trim())),
     }),
   );
 }
 
 /** @param {string} name */
-export async function leftBehindPage(name) {
+export function leftBehindPage(name) {
   const [Id, Created] = [parameter("id") || undefined, Number(parameter("created")) || undefined];
   const request = { Principal: name, Id, Created };
-  const answers = await collect(pages("strongroom:ListLeftBehind", request, (answer) => [answer]));
-  const gaps = [...new Set(answers.flatMap((answer) => answer.IncompleteReasons))];
+  const lists = stack();
+  const progress = searchProgress(
+    () => accumulate(pages("strongroom:ListLeftBehind", request, (answer) => [answer])),
+    (answers, isComplete) => fill(lists, findings(answers, isComplete)),
+  );
   return page(
     {
       title: `Left behind by ${name}`,
@@ -47,11 +52,23 @@ export async function leftBehindPage(name) {
       description: "Removing a user changes neither what they know nor what they gave to others.",
       actions: [linkButton("View events", href(["audit"], { principal: Id ?? name })), refreshButton(reload)],
     },
+    progress,
+    lists,
+  );
+}
+
+/**
+ * @param {Answer[]} answers
+ * @param {boolean} isComplete
+ */
+function findings(answers, isComplete) {
+  const gaps = [...new Set(answers.flatMap((answer) => answer.IncompleteReasons))];
+  return [
     gaps.length > 0 && notice("warning", "These lists may be incomplete", ...gaps.map(withCode)),
     [...new Set(answers.flatMap((answer) => answer.Notes))].map((text) => note(withCode(text))),
-    valuesPanel(answers),
-    accessPanel(answers),
-  );
+    (isComplete || answers.some(({ Values }) => Values.length > 0)) && valuesPanel(answers),
+    (isComplete || answers.some(({ Access }) => Access.length > 0)) && accessPanel(answers),
+  ];
 }
 
 /** @param {Answer[]} answers */

@@ -1,7 +1,7 @@
 // Managed policies: their list, their page and their creation.
 
 import { call } from "../../api/client.js";
-import { collect, pages } from "../../api/pages.js";
+import { pages } from "../../api/pages.js";
 import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
@@ -10,7 +10,7 @@ import { confirmChange } from "../../ui/dialog.js";
 import { confirmationField } from "../../ui/fields.js";
 import { searchableTable, selectFilter } from "../../ui/filters.js";
 import { date, dateTime, indentJson } from "../../ui/format.js";
-import { table } from "../../ui/table.js";
+import { pagedTable } from "../../ui/table.js";
 import { tabs } from "../../ui/tabs.js";
 import { policyPages } from "./directory.js";
 import { SECTIONS } from "./entity.js";
@@ -91,20 +91,21 @@ function deletePolicy({ Arn, PolicyName }) {
 }
 
 /** @param {string} PolicyArn */
-async function entitiesPanel(PolicyArn) {
-  const source = pages("iam:ListEntitiesForPolicy", { PolicyArn }, (response) => [
-    ...response.PolicyUsers.map(({ UserName }) => ({ name: UserName, type: "User", section: SECTIONS.User })),
-    ...response.PolicyGroups.map(({ GroupName }) => ({ name: GroupName, type: "Group", section: SECTIONS.Group })),
-    ...response.PolicyRoles.map(({ RoleName }) => ({ name: RoleName, type: "Role", section: SECTIONS.Role })),
-  ]);
-  const list = table(
-    "Used by",
-    [
+function entitiesPanel(PolicyArn) {
+  const source = () =>
+    pages("iam:ListEntitiesForPolicy", { PolicyArn }, (response) => [
+      ...response.PolicyUsers.map(({ UserName }) => ({ name: UserName, type: "User", section: SECTIONS.User })),
+      ...response.PolicyGroups.map(({ GroupName }) => ({ name: GroupName, type: "Group", section: SECTIONS.Group })),
+      ...response.PolicyRoles.map(({ RoleName }) => ({ name: RoleName, type: "Role", section: SECTIONS.Role })),
+    ]);
+  const list = pagedTable({
+    label: "Used by",
+    columns: [
       ["Name", ({ name, section }) => link(name, href([section, name]))],
       ["Type", ({ type }) => type],
     ],
-    await collect(source),
-    emptyState("Not in use"),
-  );
-  return panel({ title: "Used by" }, list);
+    source,
+    empty: () => emptyState("Not in use"),
+  });
+  return panel({ title: "Used by" }, list.element);
 }

@@ -80,10 +80,21 @@ export function showKey(user, key, then = reload) {
     ({ apiPort }) => (endpoint.value ||= `${location.protocol}//${location.hostname}:${apiPort}`),
     () => undefined,
   );
+  const warning = notice(
+    "warning",
+    "Save the secret access key now",
+    "You cannot see it again after you close this dialog.",
+  );
+  warning.dataset.leaveWarning = `You have not downloaded ${file}, and cannot see the secret access key again.`;
+  async function submit() {
+    download(file, await settingsFile(endpoint.value.replace(/\/+$/, ""), key));
+    delete warning.dataset.leaveWarning;
+    endpoint.form?.removeAttribute("data-edited");
+  }
   const dialog = openDialog("Your new access key", (close) =>
     form({
       content: [
-        notice("warning", "Save the secret access key now", "You cannot see it again after you close this dialog."),
+        warning,
         properties(["Access key ID", copyable("access key ID", key.AccessKeyId)]),
         properties(["Secret access key", copyable("secret access key", key.SecretAccessKey)]),
         field("Server URL", endpoint, "As the person's programs reach it."),
@@ -94,7 +105,7 @@ export function showKey(user, key, then = reload) {
         ),
       ],
       actions: [button("Done", close), submitButton(`Download ${file}`)],
-      submit: async () => download(file, await settingsFile(endpoint.value.replace(/\/+$/, ""), key)),
+      submit,
     }),
   );
   dialog.addEventListener("close", then);

@@ -1,14 +1,14 @@
 // IAM users, their policies and their credentials.
 
 import { call } from "../../api/client.js";
-import { collect, pages } from "../../api/pages.js";
+import { cachePages, collect, pages } from "../../api/pages.js";
 import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { button, link, linkButton } from "../../ui/buttons.js";
 import { card, chips, copyable, emptyState, muted, page, panel, properties, status } from "../../ui/content.js";
 import { searchableTable } from "../../ui/filters.js";
 import { date, dateTime } from "../../ui/format.js";
-import { lazy, shared } from "../../ui/loading.js";
+import { lazy } from "../../ui/loading.js";
 import { tabs } from "../../ui/tabs.js";
 import { principalAccessTab } from "../access/principal.js";
 import { tagsPanel } from "../tags.js";
@@ -48,11 +48,10 @@ export function userList() {
 /** @param {string} UserName */
 export async function userPage(UserName) {
   const { User: user } = await call("iam:GetUser", { UserName });
-  const groups = shared(() =>
-    collect(
-      pages("iam:ListGroupsForUser", { UserName }, (response) => response.Groups.map((group) => group.GroupName)),
-    ),
+  const groupNames = cachePages(() =>
+    pages("iam:ListGroupsForUser", { UserName }, ({ Groups }) => Groups.map((group) => group.GroupName).sort()),
   );
+  const groups = () => collect(groupNames());
   const policies = async () =>
     (
       await Promise.all([policiesOf("User", UserName), ...(await groups()).map((group) => policiesOf("Group", group))])
@@ -75,11 +74,7 @@ export async function userPage(UserName) {
     ),
     tabs(
       ["permissions", "Permissions", () => policiesPanel("User", UserName, policies, user.PermissionsBoundary)],
-      may("iam:ListGroupsForUser") && [
-        "groups",
-        "Groups",
-        async () => membershipPanel("Group", await groups(), { UserName }),
-      ],
+      may("iam:ListGroupsForUser") && ["groups", "Groups", () => membershipPanel("Group", groupNames, { UserName })],
       may("iam:ListAccessKeys", "iam:ListMFADevices", "iam:ListSigningCertificates") && [
         "credentials",
         "Security credentials",

@@ -1,6 +1,7 @@
 // The aliases of a key.
 
 import { arnOf, ifAllowed } from "../../app/offers.js";
+import { href, reload } from "../../app/router.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { copyable, emptyState, note, panel } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
@@ -95,5 +96,10 @@ function deleteAlias(key, { AliasName }) {
     check: () => checkHasAlias(key, AliasName),
     changes: () => [{ operation: "kms:DeleteAlias", input: { AliasName } }],
     success: `Deleted ${AliasName}.`,
+    then() {
+      // The address can name the key by this alias.
+      history.replaceState(null, "", href(["keys", key.KeyId], { tab: "aliases" }));
+      reload();
+    },
   });
 }

@@ -1,9 +1,11 @@
 // The first step of the wizard: a key's type, usage, spec, origin and regionality.
 
+import { optional } from "../../api/error.js";
 import { collect } from "../../api/pages.js";
 import { session } from "../../api/worker.js";
 import { h } from "../../ui/dom.js";
 import { field, input, plainOptions, select, setOptions, tiles } from "../../ui/fields.js";
+import { loaded } from "../../ui/loading.js";
 import { keyStores, ORIGIN_LABELS, USAGE_LABELS } from "./key.js";
 
 const RSA = ["RSA_2048", "RSA_3072", "RSA_4096"];
@@ -87,6 +89,11 @@ export function configureStep() {
     regionality.element.hidden = usable.length > 0;
   }
 
+  const storeSearch = loaded(async () => {
+    stores = await connectedStores();
+    if (stores.length > 0) update();
+    return undefined;
+  });
   const element = h(
     "div",
     { class: "stack" },
@@ -94,18 +101,13 @@ export function configureStep() {
     usage.element,
     fields.spec,
     origin.element,
+    storeSearch,
     fields.store,
     fields.externalId,
     regionality.element,
   );
   element.addEventListener("change", ({ target }) => update(target));
   update();
-  origin.element.ariaBusy = "true";
-  connectedStores().then((found) => {
-    stores = found;
-    if (stores.length > 0) update();
-    origin.element.ariaBusy = null;
-  });
 
   const value = () => ({
     KeySpec: spec.value,
@@ -120,7 +122,7 @@ export function configureStep() {
 
 /** Without permission to list key stores, the wizard offers only the other origins. */
 async function connectedStores() {
-  const stores = await collect(keyStores()).catch(() => []);
+  const stores = (await optional(collect(keyStores()), /^AccessDenied/)) ?? [];
   return stores.filter((store) => store.ConnectionState === "CONNECTED");
 }
 

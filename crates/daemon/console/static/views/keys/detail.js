@@ -148,7 +148,7 @@ function undescribedKeyPage(id, error) {
 }
 
 /** @param {Key} key */
-function stateNotice({ KeyId, KeyState, DeletionDate }) {
+function stateNotice({ KeyId, KeyState, DeletionDate, CurrentKeyMaterialId }) {
   switch (KeyState) {
     case "PendingDeletion":
       if (DeletionDate !== undefined && DeletionDate < nowSeconds()) {
@@ -156,8 +156,8 @@ function stateNotice({ KeyId, KeyState, DeletionDate }) {
           "Its waiting period ended on ",
           dateTime(DeletionDate),
           ". It is deleted as soon as no data of this account needs it, and until then you can cancel the deletion. ",
-          "To destroy that data with the key, run ",
-          mono(`strongroom key delete ${KeyId} --confirm-loss`),
+          "To destroy that data with the key, confirm its loss with the command ",
+          mono("strongroom key delete"),
           ".",
         ]);
       }
@@ -178,11 +178,18 @@ function stateNotice({ KeyId, KeyState, DeletionDate }) {
         "The waiting period starts when the last replica is deleted.",
       );
     case "PendingImport":
-      return notice("warning", "This key has no key material", [
-        "It cannot be used until you ",
-        link("import key material", href(["keys", KeyId, "import"])),
-        ".",
-      ]);
+      return notice(
+        "warning",
+        CurrentKeyMaterialId ? "This key lacks material that it has used" : "This key has no key material",
+        [
+          "It cannot be used until you ",
+          link(
+            CurrentKeyMaterialId ? "import the same material again" : "import key material",
+            href(["keys", KeyId, "import"]),
+          ),
+          ".",
+        ],
+      );
     case "Unavailable":
       return notice(
         "danger",

@@ -80,7 +80,7 @@ export function policyEditor(key, initial) {
 
   /** Returns false if the form cannot express the policy. @param {string} text */
   function showForm(text) {
-    const permissions = tryParse(key, text);
+    const permissions = parsePolicy(key, text);
     if (!permissions) return false;
     const fields = permissionFields(permissions);
     fill(
@@ -97,18 +97,6 @@ export function policyEditor(key, initial) {
   if (!showForm(initial)) showJson(initial);
   markDeleted();
   return { element: whole, toggle, value: checkedValue };
-}
-
-/**
- * @param {Key} key
- * @param {string} text Any text that the user typed.
- */
-function tryParse(key, text) {
-  try {
-    return parsePolicy(key, text);
-  } catch {
-    return undefined;
-  }
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { resourceLink } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
+import { isExact, principalArn } from "../../app/principals.js";
 import { button, rowButton } from "../../ui/buttons.js";
 import { chips, emptyState, lines, mono, note, panel, properties } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
@@ -98,7 +99,8 @@ function createGrant(key) {
         operation: "kms:CreateGrant",
         input: {
           KeyId: key.Arn,
-          GranteePrincipal: grantee.value.trim(),
+          // Only the preview of the command can still have a name.
+          GranteePrincipal: isExact(grantee.value.trim()) ? grantee.value.trim() : "GRANTEE_ARN",
           Operations,
           Constraints,
           Name: name.value || undefined,
@@ -109,7 +111,7 @@ function createGrant(key) {
   confirmChange({
     title: "Create grant",
     content: [
-      field("Grantee principal", grantee, "The ARN of a user, a role or an account's root user."),
+      field("Grantee principal", grantee, "The name or ARN of a user or role, or an account ID."),
       field(optionalLabel("Grant name"), name),
       h(
         "fieldset",
@@ -124,6 +126,7 @@ function createGrant(key) {
       isSymmetric(key) && context.element,
     ],
     confirm: "Create grant",
+    prepare: async () => (grantee.value = await principalArn(grantee.value.trim())),
     changes,
     success: "Created the grant.",
   });

@@ -9,7 +9,7 @@ import { commandPreview } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
 import { field, input, optionalLabel, plainOptions, select } from "../../ui/fields.js";
 import { flash } from "../../ui/flash.js";
-import { form } from "../../ui/form.js";
+import { form, protectInput } from "../../ui/form.js";
 import { dateTime } from "../../ui/format.js";
 import { InputError } from "../../ui/problem.js";
 import { isAsymmetric, isSymmetric, keyParents, loadKey } from "./key.js";
@@ -55,6 +55,8 @@ function parametersForm(key, downloaded) {
       WrappingAlgorithm: algorithm.value,
     });
     downloaded.token = parameters.ImportToken;
+    result.dataset.leaveWarning =
+      "Material that you wrap with this key needs its import token, which you have not downloaded.";
     fill(
       result,
       notice("success", undefined, [
@@ -68,7 +70,10 @@ function parametersForm(key, downloaded) {
         button("Download wrapping public key", () =>
           download("WrappingPublicKey.bin", fromBase64(parameters.PublicKey)),
         ),
-        button("Download import token", () => download("ImportToken.bin", fromBase64(parameters.ImportToken))),
+        button("Download import token", () => {
+          download("ImportToken.bin", fromBase64(parameters.ImportToken));
+          delete result.dataset.leaveWarning;
+        }),
       ),
       disclosure("Wrap with OpenSSL", codeBlock("OpenSSL commands", wrappingCommands(algorithm.value))),
     );
@@ -130,9 +135,11 @@ function uploadForm(key, downloaded) {
         "It looks like a plaintext key, so it was not sent. Wrap the key material first.",
       );
     }
-    await call("kms:ImportKeyMaterial", { ...settings(), ImportToken, EncryptedKeyMaterial: await toBase64(wrapped) });
+    const request = { ...settings(), ImportToken, EncryptedKeyMaterial: await toBase64(wrapped) };
+    const { KeyMaterialId } = await call("kms:ImportKeyMaterial", request);
+    const [message, tone] = await outcome(key, KeyMaterialId, request.ImportType);
     navigate(href(["keys", key.KeyId], { tab: "rotation" }));
-    flash("Imported the key material.");
+    flash(message, tone);
   }
   const fields = panel(
     { title: "Step 2: Upload the wrapped key material" },
@@ -143,11 +150,38 @@ function uploadForm(key, downloaded) {
     note("Keep a copy of the key material. You need it again if it expires or is deleted."),
     commandPreview(() => [{ operation: "kms:ImportKeyMaterial", input: { ...settings(), ...files } }]),
   );
-  return form({
-    content: fields,
-    actions: [linkButton("Cancel", href(["keys", key.KeyId]), "plain"), submitButton("Upload key material")],
-    submit,
-  });
+  return protectInput(
+    form({
+      content: fields,
+      actions: [linkButton("Cancel", href(["keys", key.KeyId]), "plain"), submitButton("Upload key material")],
+      submit,
+    }),
+  );
+}
+
+/**
+ * KMS accepts any new material for a later rotation, also while the key lacks the material that it has used.
+ * @param {Key} key
+ * @param {string | undefined} materialId
+ * @param {string | undefined} importType
+ * @returns {Promise<[string, "success" | "warning"]>}
+ */
+async function outcome({ Arn }, materialId, importType) {
+  const { KeyMetadata: key } = await call("kms:DescribeKey", { KeyId: Arn }).catch(() => ({ KeyMetadata: undefined }));
+  if (!key) return ["The material was accepted, but the state of the key could not be read.", "warning"];
+  const isWaiting = importType === "NEW_KEY_MATERIAL" && materialId !== key.CurrentKeyMaterialId;
+  if (key.KeyState === "PendingImport") {
+    const cause = isWaiting
+      ? "This is not the material that it has used, so it was only stored for a rotation."
+      : "It has also used other material, which is missing.";
+    return [`The key still cannot be used. ${cause}`, "warning"];
+  }
+  return [
+    isWaiting
+      ? "Imported new key material. The key uses it after you choose Rotate now."
+      : "Imported the key material.",
+    "success",
+  ];
 }
 
 /** @param {string} algorithm */

@@ -1,11 +1,15 @@
 // What the views of a key share: its lookup, its name, and the operations of each key usage.
 
+import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
+import { isNotFound } from "../../api/error.js";
 import { collect, mapPages, pages } from "../../api/pages.js";
+import { keyLink } from "../../app/links.js";
 import { isOnlyShared, ownAccess } from "../../app/own-access.js";
-import { href } from "../../app/router.js";
-import { muted } from "../../ui/content.js";
-import { relativeTime } from "../../ui/format.js";
+import { href, route } from "../../app/router.js";
+import { muted, status } from "../../ui/content.js";
+import { humanize, relativeTime } from "../../ui/format.js";
+import { lazy } from "../../ui/loading.js";
 
 /** @typedef {{ key: Key, name: string }} NamedKey The name is the first alias, or else the key ID. */
 
@@ -111,8 +115,22 @@ export async function loadKey(reference) {
   const shared = isOnlyShared("key", key.Arn) && ownAccess().Permissions.find(({ Pattern }) => Pattern === key.Arn);
   if (shared) return { key, name: shortAlias(shared.Name) };
   // Without permission to list aliases, the key is shown by its ID.
-  const aliases = await listAliases(key.Arn).catch(() => []);
+  const aliases = await collect(aliasPages({ KeyId: key.Arn }), 1).catch(() => []);
   return { key, name: shortAlias(aliases[0]?.AliasName ?? key.KeyId) };
+}
+
+/**
+ * Links to the key of a secret, parameter or bucket, and marks it if it cannot be used.
+ * @param {string} KeyId An ID, ARN or alias.
+ */
+export function keyWithState(KeyId, region = route().region) {
+  // An AWS managed key is always enabled, and describing it could create it.
+  if (KeyId.includes("alias/aws/")) return keyLink(KeyId, region);
+  const state = call("kms:DescribeKey", { KeyId }, parseArn(KeyId)?.region ?? region).then(
+    ({ KeyMetadata: { KeyState } }) => KeyState !== "Enabled" && humanize(KeyState),
+    (error) => isNotFound(error) && "Not found",
+  );
+  return [keyLink(KeyId, region), lazy(state.then((text) => [" ", text && status("danger", text)]))];
 }
 
 /**

@@ -30,7 +30,7 @@ const COLUMNS = [
 
 /** @param {Record<string, string>} filters */
 export function exportKeys(filters) {
-  return exportFile(`keys-${route().region}.csv`, "keys", chunks(filters));
+  return exportFile(`keys-${route().region}.csv`, "keys", () => chunks(filters));
 }
 
 /** An ID never changes, so this order neither skips nor repeats a key. @param {Record<string, string>} filters */

@@ -1,6 +1,8 @@
 // Points an alias to another key.
 
+import { call } from "../../api/client.js";
 import { mapPages } from "../../api/pages.js";
+import { keyReference } from "../../app/links.js";
 import { href, navigate } from "../../app/router.js";
 import { note, notice } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
@@ -18,19 +20,26 @@ export function moveAlias(key, { AliasName }) {
   function suggestion({ KeyId: id, Aliases = [], Metadata: other }) {
     return {
       name: Aliases.map(shortAlias).join(", ") || id,
-      value: id,
+      value: other && Aliases.length > 0 ? shortAlias(Aliases[0]) : id,
       detail: [id, other?.KeySpec].filter(Boolean).join(" · "),
     };
   }
   const target = picker(
-    "Target key ID",
-    "Type part of an alias and select a key of the same type and usage, or enter its ID or ARN.",
+    "Target key",
+    "Select a key of the same type and usage, or enter its alias, ID or ARN.",
     (text) =>
       mapPages(keyPages({ filters: { manager: "CUSTOMER", name: text } }), (rows) =>
         rows.filter((row) => row.KeyId !== key.KeyId && canReplace(key, row.Metadata)).map(suggestion),
       ),
-    { pattern: "(arn:.+:key/)?(mrk-)?[\\da-f\\-]{32,36}", "data-invalid": "Select a key, or enter its ID or ARN." },
   );
+  let TargetKeyId = "";
+  /** UpdateAlias accepts no alias as its target. */
+  async function prepare() {
+    const KeyId = keyReference(target.value());
+    TargetKeyId = KeyId.includes("alias/") ? (await call("kms:DescribeKey", { KeyId })).KeyMetadata.KeyId : KeyId;
+  }
+  const targetId = () => (keyReference(target.value()).includes("alias/") ? TargetKeyId || "KEY_ID" : target.value());
+  target.control.addEventListener("input", () => (TargetKeyId = ""));
   confirmChange({
     title: `Move ${AliasName}`,
     content: [
@@ -43,13 +52,14 @@ export function moveAlias(key, { AliasName }) {
       note("The target key has its own policy and grants. Check that they allow the same callers."),
     ],
     confirm: "Move alias",
+    prepare,
     async check() {
-      if (target.value().endsWith(key.KeyId)) throw new InputError("There are no changes", "This key has the alias.");
+      if (targetId().endsWith(key.KeyId)) throw new InputError("There are no changes", "This key has the alias.");
       await checkHasAlias(key, AliasName);
     },
-    changes: () => [{ operation: "kms:UpdateAlias", input: { AliasName, TargetKeyId: target.value() } }],
+    changes: () => [{ operation: "kms:UpdateAlias", input: { AliasName, TargetKeyId: targetId() } }],
     success: `Moved ${AliasName}.`,
-    then: () => navigate(href(["keys", target.value().replace(/.*\//, "")], { tab: "aliases" })),
+    then: () => navigate(href(["keys", targetId().replace(/.*\//, "")], { tab: "aliases" })),
   });
 }
 

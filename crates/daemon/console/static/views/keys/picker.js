@@ -1,6 +1,7 @@
 // A field for the key under which a service encrypts.
 
 import { mapPages } from "../../api/pages.js";
+import { keyReference } from "../../app/links.js";
 import { picker } from "../../ui/picker.js";
 import { shortAlias } from "./key.js";
 import { keyPages } from "./search.js";
@@ -13,11 +14,12 @@ export function encryptionKeyPicker(defaultKey) {
   function suggestion({ KeyId, Arn, Aliases = [] }) {
     return { name: Aliases.map(shortAlias).join(", ") || KeyId, value: Arn, detail: KeyId };
   }
-  return picker(
+  const { element, value } = picker(
     "New key",
-    `Select a key, or enter its ID, ARN or alias/NAME. The default key is ${defaultKey}.`,
+    `Select a key, or enter its alias, ID or ARN. The default key is ${defaultKey}.`,
     (name) => mapPages(keyPages({ filters: { ...USABLE, name } }), (rows) => rows.map(suggestion)),
     // An empty name would select the default key.
-    { pattern: "\\s*\\S+\\s*", "data-invalid": "Select a key, or enter its ID, ARN or alias." },
+    { pattern: "\\s*\\S+\\s*", "data-invalid": "Select a key, or enter its alias, ID or ARN." },
   );
+  return { element, value: () => keyReference(value()) };
 }

@@ -57,11 +57,22 @@ export function buildPolicy(key, { administrators, canDelete, users }, Id = "key
 /**
  * Returns the permissions that a policy expresses, or undefined if building a policy from them would change anything.
  * @param {KeyKind} key
- * @param {string} text
- * @returns {(Permissions & { id?: string }) | undefined}
+ * @param {string} text Any text that the user typed.
  */
 export function parsePolicy(key, text) {
-  const policy = JSON.parse(text);
+  try {
+    return permissionsOf(key, JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * @param {KeyKind} key
+ * @param {any} policy
+ * @returns {(Permissions & { id?: string }) | undefined}
+ */
+function permissionsOf(key, policy) {
   const [administration, use] = [ADMINISTRATORS_SID, USERS_SID].map((sid) =>
     statementsOf(policy).find(({ Sid }) => Sid === sid),
   );

@@ -1,19 +1,19 @@
-// Selects key administrators and key users from the account's users and roles, or by ARN.
+// Selects key administrators and key users from the account's users and roles, or by name or ARN.
 
-import { rootArn } from "../../api/arn.js";
 import { cachePages, concatPages, mapPages } from "../../api/pages.js";
+import { principalArn } from "../../app/principals.js";
 import { button, iconButton } from "../../ui/buttons.js";
 import { emptyState, note, status } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { checkbox, field, input, showError } from "../../ui/fields.js";
 import { matches, noMatches, searchBox } from "../../ui/filters.js";
+import { InputError } from "../../ui/problem.js";
 import { pagedTable } from "../../ui/table.js";
 import { rolePages, userPages } from "../iam/directory.js";
 import { isDeletedPrincipal } from "./deleted-principals.js";
 
 /** @typedef {{ name: string, type: string, Arn: string, Path: string }} Principal */
 
-const PRINCIPAL = /^(\d{12}|arn:[\w-]+:(iam|sts)::\d{12}:\S+)$/;
 const PAGE_SIZE = 8;
 
 /**
@@ -51,19 +51,16 @@ export function permissionFields(initial) {
 
 /** The account's users and roles, read once for both pickers. */
 function principalDirectory() {
-  const read = () =>
-    cachePages(
-      concatPages(
-        mapPages(userPages(), (page) =>
-          page.map((user) => ({ Arn: user.Arn, Path: user.Path, name: user.UserName, type: "User" })),
-        ),
-        mapPages(rolePages(), (page) =>
-          page.map((role) => ({ Arn: role.Arn, Path: role.Path, name: role.RoleName, type: "Role" })),
-        ),
+  return cachePages(() =>
+    concatPages(
+      mapPages(userPages(), (page) =>
+        page.map((user) => ({ Arn: user.Arn, Path: user.Path, name: user.UserName, type: "User" })),
       ),
-    );
-  const directory = { pages: read(), reset: () => void (directory.pages = read()) };
-  return directory;
+      mapPages(rolePages(), (page) =>
+        page.map((role) => ({ Arn: role.Arn, Path: role.Path, name: role.RoleName, type: "Role" })),
+      ),
+    ),
+  );
 }
 
 /**
@@ -81,6 +78,7 @@ function principalPicker(subject, directory, initial) {
     if (isSelected) selected.add(arn);
     else selected.delete(arn);
     draw();
+    tokens.dispatchEvent(new Event("input", { bubbles: true }));
   }
 
   function draw() {
@@ -116,7 +114,7 @@ function principalPicker(subject, directory, initial) {
       ["Path", (principal) => principal.Path],
       ["Type", (principal) => principal.type],
     ],
-    source: () => mapPages(directory.pages(), (page) => page.filter(({ name }) => matches(name, search))),
+    source: () => mapPages(directory(), (page) => page.filter(({ name }) => matches(name, search))),
     empty: () =>
       search
         ? noMatches(search)
@@ -125,10 +123,7 @@ function principalPicker(subject, directory, initial) {
       search = text;
       list.refresh();
     }),
-    retry() {
-      directory.reset();
-      list.refresh();
-    },
+
     pageSize: PAGE_SIZE,
   });
   const typed = arnField(subject, (arn) => set(arn, true));
@@ -142,13 +137,29 @@ function principalPicker(subject, directory, initial) {
  * @param {(arn: string) => void} onAdd
  */
 function arnField(subject, onAdd) {
-  const control = input({ placeholder: "ARN or account ID" });
-  function add() {
+  const control = input({ placeholder: "Name, ARN or account ID" });
+
+  async function add() {
     const text = control.value.trim();
-    if (!PRINCIPAL.test(text)) return showError(control, "Enter the ARN of a user or role, or a 12-digit account ID.");
-    onAdd(text.startsWith("arn:") ? text : rootArn(text));
-    control.value = "";
-    control.dispatchEvent(new Event("input"));
+    if (!text) return showError(control, "Enter the name or ARN of a user or role, or an account ID.");
+    control.ariaBusy = "true";
+    try {
+      const arn = await principalArn(text);
+      if (!/^arn:[\w-]+:(iam|sts)::\d{12}:\S+$/.test(arn)) {
+        throw new InputError("This is no user or role", "Enter a name, an ARN or an account ID.");
+      }
+      onAdd(arn);
+      if (control.value.trim() === text) control.value = "";
+      control.dispatchEvent(new Event("input"));
+    } catch (error) {
+      showError(
+        control,
+        error instanceof InputError
+          ? `${error.title}. ${error.message}`
+          : `The name could not be looked up. Choose Add again, or enter an ARN.`,
+      );
+    }
+    control.ariaBusy = null;
   }
   control.addEventListener("input", () =>
     control.setCustomValidity(control.value ? "Choose Add, or clear this field." : ""),
@@ -160,6 +171,11 @@ function arnField(subject, onAdd) {
   });
   return {
     control,
-    element: h("div", { class: "field-with-button" }, field(`Add ${subject} by ARN`, control), button("Add", add)),
+    element: h(
+      "div",
+      { class: "field-with-button" },
+      field(`Add ${subject} by name or ARN`, control),
+      button("Add", add),
+    ),
   };
 }

@@ -3,7 +3,7 @@
 
 import { call } from "../../api/client.js";
 import { ApiError } from "../../api/error.js";
-import { resourceLink } from "../../app/links.js";
+import { arnLink } from "../../app/links.js";
 import { href, parameter, route, setParameters } from "../../app/router.js";
 import { button, link, linkButton, submitButton } from "../../ui/buttons.js";
 import { copyable, disclosure, note, notice, page, panel, properties, withCode } from "../../ui/content.js";
@@ -236,9 +236,9 @@ function summary(replacement, result, failure) {
   const { key } = replacement;
   const { successorArn, moved } = result;
   const facts = properties(
-    ["Former key", resourceLink(key.Arn)],
+    ["Former key", arnLink(key.Arn)],
     // A lost response can be the one that would have named the new key.
-    ["New key", successorArn ? resourceLink(successorArn) : failure ? "Unknown" : "None"],
+    ["New key", successorArn ? arnLink(successorArn) : failure ? "Unknown" : "None"],
     ["Values and objects moved", failure ? (moved > 0 ? `At least ${number(moved)}` : "Unknown") : number(moved)],
   );
   const dependents = link("Review its dependents, and schedule its deletion", href(["keys", key.KeyId, "delete"]));

@@ -4,7 +4,7 @@ import { call } from "../../api/client.js";
 import { isLockout } from "../../api/error.js";
 import { href, route } from "../../app/router.js";
 import { button, rowButton } from "../../ui/buttons.js";
-import { chips, notice, page, properties } from "../../ui/content.js";
+import { chips, note, notice, page, properties } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
 import { editor, field, input, optionalLabel, showError } from "../../ui/fields.js";
@@ -16,7 +16,7 @@ import { configureStep } from "./configure.js";
 import { createKey } from "./create.js";
 import { ORIGIN_LABELS, USAGE_LABELS, shortAlias } from "./key.js";
 import { permissionsSummary } from "./policy-tab.js";
-import { buildPolicy } from "./policy.js";
+import { buildPolicy, parsePolicy } from "./policy.js";
 import { permissionFields } from "./principals.js";
 import { tagEditor } from "./tags.js";
 
@@ -27,14 +27,19 @@ export function createKeyWizard() {
   const kind = configureStep();
   const labels = labelsStep();
   const permissions = permissionFields({ administrators: [], canDelete: true, users: [] });
-  const policy = policyReview(() => buildPolicy(kind.value(), permissions.value()));
+  const policy = policyReview(
+    () => buildPolicy(kind.value(), permissions.value()),
+    () => summarize(),
+  );
   const summary = h("div", { class: "stack" });
   const command = h("div");
   const request = () => ({ ...kind.value(), ...labels.value(), Policy: policy.value() });
 
+  const summarize = () => fill(summary, reviewSummary(labels.alias(), request(), steps.goTo));
+
   function enterReview() {
     policy.update();
-    fill(summary, reviewSummary(labels.alias(), request(), permissions.value(), steps.goTo));
+    summarize();
     fill(
       command,
       commandPreview(() => [
@@ -114,16 +119,18 @@ function labelsStep() {
 /**
  * The editable policy. It follows the earlier steps until the user edits it.
  * @param {() => string} generate
+ * @param {() => void} onChange
  */
-function policyReview(generate) {
+function policyReview(generate, onChange) {
   const control = editor("");
+  control.addEventListener("input", onChange);
   const warning = h(
     "div",
     { hidden: true },
     notice(
       "warning",
       "Your edits to the policy are kept",
-      "The policy below applies. It does not include your later changes to the permissions above.",
+      "The policy below applies. It does not include your later changes in the earlier steps.",
       h("div", { class: "actions" }, button("Discard edits", reset)),
     ),
   );
@@ -132,6 +139,7 @@ function policyReview(generate) {
   function reset() {
     control.value = generated = generate();
     warning.hidden = true;
+    onChange();
   }
 
   function update() {
@@ -146,11 +154,11 @@ function policyReview(generate) {
 
 /**
  * @param {string} alias
- * @param {import("./policy.js").KeyKind & { Description?: string, Tags?: { TagKey: string, TagValue: string }[] }} key
- * @param {import("./policy.js").Permissions} permissions
+ * @param {import("./policy.js").KeyKind & ReturnType<ReturnType<typeof labelsStep>["value"]> & { Policy: string }} key
  * @param {(step: number) => void} goTo
  */
-function reviewSummary(alias, key, permissions, goTo) {
+function reviewSummary(alias, key, goTo) {
+  const permissions = parsePolicy(key, key.Policy);
   const configuration = properties(
     ["Key spec", key.KeySpec],
     ["Key usage", USAGE_LABELS[key.KeyUsage]],
@@ -159,7 +167,13 @@ function reviewSummary(alias, key, permissions, goTo) {
   );
   const tags = (key.Tags ?? []).map((tag) => `${tag.TagKey} = ${tag.TagValue}`);
   const labels = properties(["Alias", shortAlias(alias)], ["Description", key.Description], ["Tags", chips(tags)]);
-  const sections = { "Key configuration": configuration, Labels: labels, Permissions: permissionsSummary(permissions) };
+  const sections = {
+    "Key configuration": configuration,
+    Labels: labels,
+    Permissions: permissions
+      ? permissionsSummary(permissions)
+      : note("You have edited the policy, so only its text below shows who gets access."),
+  };
   return Object.entries(sections).map(([title, content], step) =>
     h(
       "div",

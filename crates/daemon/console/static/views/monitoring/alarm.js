@@ -2,7 +2,7 @@
 
 import { pages } from "../../api/pages.js";
 import { may } from "../../app/own-access.js";
-import { href, navigate } from "../../app/router.js";
+import { href, navigate, reload } from "../../app/router.js";
 import { linkButton, menu, menuItem } from "../../ui/buttons.js";
 import { chart } from "../../ui/chart.js";
 import {
@@ -16,21 +16,35 @@ import {
   page,
   panel,
   properties,
+  stack,
 } from "../../ui/content.js";
 import { confirmChange } from "../../ui/dialog.js";
+import { fill } from "../../ui/dom.js";
+import { refreshButton } from "../../ui/filters.js";
 import { dateTime, duration, humanize, timestamp } from "../../ui/format.js";
-import { slot } from "../../ui/loading.js";
+import { loaded, slot } from "../../ui/loading.js";
 import { pagedTable } from "../../ui/table.js";
-import { MISSING_DATA, actionsStatus, alarmBadge, describeCondition, loadAlarm, periodOf } from "./alarms.js";
+import { MISSING_DATA, actionsStatus, describeCondition, freshBadge, loadAlarm, periodOf } from "./alarms.js";
+import { metricWarnings } from "./metric-warnings.js";
 import { fetchSeries, rangeFilter, timeRange } from "./metrics.js";
+
+/** @typedef {import("./alarms.js").Condition} Condition */
 
 /** @param {string} name */
 export async function alarmPage(name) {
   const alarm = await loadAlarm(name);
   const graph = slot();
   const draw = () => graph.show(() => alarmChart(alarm, range.seconds()));
-  const range = rangeFilter(draw, Math.max(3 * 3600, 2 * periodOf(alarm) * alarm.EvaluationPeriods));
+  const range = rangeFilter(draw, shownSeconds(alarm));
   draw();
+  const state = stack(stateParts(alarm));
+  const badge = freshBadge(alarm, (changed) => {
+    fill(state, stateParts(changed));
+    draw();
+  });
+  const { Namespace = "", MetricName, Dimensions } = alarm;
+  const warnings =
+    MetricName && loaded(() => metricWarnings({ Namespace, MetricName, Dimensions, Stat: statisticOf(alarm) }));
   const verb = alarm.ActionsEnabled ? "Disable" : "Enable";
   const actions = [
     !alarm.Metrics && linkButton("Edit", href(["alarms", name, "edit"])),
@@ -44,26 +58,38 @@ export async function alarmPage(name) {
     {
       title: name,
       parents: [["Alarms", href(["alarms"])]],
-      badge: alarmBadge(alarm),
+      badge,
       description: alarm.AlarmDescription,
       actions,
     },
-    panel({ title: describeCondition(alarm), actions: range.element }, graph.element),
-    details(alarm),
-    may("cloudwatch:DescribeAlarmHistory") && history(name),
+    panel(
+      { title: describeCondition(alarm), actions: [range.element, refreshButton(reload)] },
+      warnings,
+      graph.element,
+    ),
+    state,
   );
 }
 
+/** @param {Alarm} alarm */
+const stateParts = (alarm) => [details(alarm), may("cloudwatch:DescribeAlarmHistory") && history(alarm.AlarmName)];
+
+/** @param {Condition} alarm */
+const statisticOf = (alarm) => alarm.Statistic ?? alarm.ExtendedStatistic ?? "";
+
+/** Returns the time that a chart of an alarm covers by default. @param {Condition} alarm */
+export const shownSeconds = (alarm) => Math.max(3 * 3600, 2 * periodOf(alarm) * alarm.EvaluationPeriods);
+
 /**
  * Draws an alarm's metric in the alarm's own period, so that each point is comparable with the threshold.
- * @param {Alarm} alarm
+ * @param {Condition & Pick<Alarm, "Namespace" | "Dimensions" | "Unit">} alarm
  * @param {number} seconds
  * @param {string} [region]
  */
 export async function alarmChart(alarm, seconds, region) {
   const { Namespace = "", MetricName = "", Dimensions, Unit } = alarm;
   const range = timeRange(seconds, periodOf(alarm));
-  const Stat = alarm.Statistic ?? alarm.ExtendedStatistic ?? "";
+  const Stat = statisticOf(alarm);
   const queries = alarm.Metrics ?? [
     {
       Label: MetricName,
@@ -72,11 +98,11 @@ export async function alarmChart(alarm, seconds, region) {
   ];
   const style = ["Sum", "SampleCount"].includes(Stat) ? "bars" : "lines";
   return chart({
-    title: describeCondition(alarm),
+    title: Number.isNaN(alarm.Threshold) ? MetricName : describeCondition(alarm),
     series: await fetchSeries(queries, range, region),
     range,
     style,
-    threshold: alarm.Threshold,
+    threshold: Number.isNaN(alarm.Threshold) ? undefined : alarm.Threshold,
   });
 }
 

@@ -1,13 +1,17 @@
 // The list of alarms, and how an alarm is described.
 
+import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { ApiError } from "../../api/error.js";
 import { pages } from "../../api/pages.js";
 import { href } from "../../app/router.js";
 import { link, linkButton } from "../../ui/buttons.js";
 import { card, emptyState, muted, page, status } from "../../ui/content.js";
+import { fill, h } from "../../ui/dom.js";
 import { searchableTable, selectFilter } from "../../ui/filters.js";
 import { count, dateTime, duration, number } from "../../ui/format.js";
+import { keepFresh } from "../../ui/loading.js";
+import { unknown } from "../../ui/problem.js";
 
 /** @typedef {Pick<Alarm, "MetricName" | "Statistic" | "ExtendedStatistic" | "Period" | "Metrics" | "Threshold" | "ComparisonOperator" | "EvaluationPeriods" | "DatapointsToAlarm">} Condition */
 
@@ -36,6 +40,29 @@ const STATES = {
 
 /** @param {Alarm} alarm */
 export const alarmBadge = (alarm) => status(...STATES[alarm.StateValue]);
+
+/**
+ * A badge that follows the alarm's state while it is shown.
+ * @param {Alarm} alarm
+ * @param {(changed: Alarm) => void} [onChange]
+ */
+export function freshBadge(alarm, onChange) {
+  const element = h("span", {}, alarmBadge(alarm));
+  let shown = alarm;
+  keepFresh(element, async () => {
+    try {
+      const current = await loadAlarm(alarm.AlarmName, parseArn(alarm.AlarmArn)?.region);
+      fill(element, alarmBadge(current));
+      if (current.StateUpdatedTimestamp !== shown.StateUpdatedTimestamp || current.StateValue !== shown.StateValue) {
+        onChange?.(current);
+      }
+      shown = current;
+    } catch (error) {
+      fill(element, unknown(error));
+    }
+  });
+  return element;
+}
 
 /** @param {object} [filter] @param {string} [region] */
 export function alarmPages(filter = {}, region = undefined) {

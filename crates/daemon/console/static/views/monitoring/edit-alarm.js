@@ -2,16 +2,20 @@
 
 import { localArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
+import { may } from "../../app/own-access.js";
 import { href, navigate } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
-import { notice, page, panel } from "../../ui/content.js";
+import { note, notice, page, panel } from "../../ui/content.js";
 import { commandPreview } from "../../ui/dialog.js";
 import { fill, h } from "../../ui/dom.js";
 import { field, input, integerInput, optionalLabel, select, tiles } from "../../ui/fields.js";
+import { afterTyping } from "../../ui/filters.js";
 import { flash } from "../../ui/flash.js";
 import { form, protectInput } from "../../ui/form.js";
 import { DAY_SECONDS } from "../../ui/format.js";
+import { slot } from "../../ui/loading.js";
 import { InputError } from "../../ui/problem.js";
+import { alarmChart, shownSeconds } from "./alarm.js";
 import { COMPARISONS, MISSING_DATA, describeCondition, findAlarm, loadAlarm } from "./alarms.js";
 import { metricFields } from "./metric-fields.js";
 
@@ -59,12 +63,12 @@ export function createAlarmPage() {
   );
   const name = input({ required: true });
   const outlet = h("div", { class: "stack" });
-  let condition = conditionFields(TEMPLATES[template.value()][2]);
-  template.element.addEventListener("input", () => {
-    condition = conditionFields(TEMPLATES[template.value()][2]);
-    fill(outlet, condition.element);
-  });
-  fill(outlet, condition.element);
+  // Each template keeps its edits while another is selected.
+  /** @type {Record<string, ReturnType<typeof conditionFields>>} */
+  const conditions = {};
+  const condition = () => (conditions[template.value()] ??= conditionFields(TEMPLATES[template.value()][2]));
+  template.element.addEventListener("input", () => fill(outlet, condition().element));
+  fill(outlet, condition().element);
   const notification = notificationFields({});
   async function check() {
     // PutMetricAlarm would replace an alarm of the same name.
@@ -82,7 +86,7 @@ export function createAlarmPage() {
     alarmForm(
       content,
       "Create alarm",
-      () => ({ AlarmName: name.value, ...condition.value(), ...notification.value() }),
+      () => ({ AlarmName: name.value, ...condition().value(), ...notification.value() }),
       check,
     ),
   );
@@ -188,17 +192,14 @@ function conditionFields(alarm) {
   function value() {
     const { Stat, ...selected } = metric.value();
     const statistic = /^p\d/.test(Stat) ? { ExtendedStatistic: Stat } : { Statistic: Stat };
-    const evaluation = {
-      DatapointsToAlarm: breaching.valueAsNumber,
-      EvaluationPeriods: periods.valueAsNumber,
-      TreatMissingData: missing.value,
-    };
     return {
       ...selected,
       ...statistic,
       ComparisonOperator: comparison.value,
       Threshold: threshold.valueAsNumber,
-      ...evaluation,
+      DatapointsToAlarm: breaching.valueAsNumber,
+      EvaluationPeriods: periods.valueAsNumber,
+      TreatMissingData: missing.value,
     };
   }
 
@@ -207,6 +208,7 @@ function conditionFields(alarm) {
     fill(summary, notice("info", undefined, `In alarm if ${describeCondition(value())}.`));
   }
 
+  const preview = previewPanel(() => metric.isComplete() && periods.checkValidity() && value());
   summarize();
   const element = h(
     "div",
@@ -229,8 +231,26 @@ function conditionFields(alarm) {
       ),
       summary,
     ),
+    preview?.element,
   );
+  if (preview) element.addEventListener("input", preview.update);
   return { element, value };
+}
+
+/**
+ * Returns undefined if the person may not read metrics.
+ * @param {() => Parameters<typeof alarmChart>[0] | false} settings Returns false while the form is incomplete.
+ */
+function previewPanel(settings) {
+  if (!may("cloudwatch:GetMetricData")) return undefined;
+  const graph = slot();
+  function content() {
+    const alarm = settings();
+    return alarm ? alarmChart(alarm, shownSeconds(alarm)) : note("The preview appears when the form is complete.");
+  }
+  const draw = () => graph.show(content);
+  draw();
+  return { element: panel({ title: "Preview" }, graph.element), update: afterTyping(draw) };
 }
 
 /** @param {Partial<Alarm>} alarm */

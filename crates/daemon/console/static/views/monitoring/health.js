@@ -2,7 +2,7 @@
 
 import { call } from "../../api/client.js";
 import { optional } from "../../api/error.js";
-import { resourceHref } from "../../app/links.js";
+import { resourceHref, withKeyAliases } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
@@ -68,7 +68,7 @@ function reporters({ Nodes = [] }) {
 function causeCell({ Name, Cause, Nodes }) {
   if (!Cause) return muted(Nodes ? "A resource of an account" : "Shown only to the server's operator");
   const address = remedyHref(Name, Cause);
-  return address ? link(Cause, address) : Cause;
+  return address ? link(withKeyAliases(Cause), address) : Cause;
 }
 
 /**

@@ -3,6 +3,7 @@
 import { call } from "../../api/client.js";
 import { may } from "../../app/own-access.js";
 import { reload } from "../../app/router.js";
+import { button } from "../../ui/buttons.js";
 import { chips, emptyState, mono, note, page, panel, status, withCode } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { refreshButton } from "../../ui/filters.js";
@@ -30,7 +31,9 @@ export async function statusPage() {
     readNodesIfAllowed({ IncludeLines: true }),
   ]);
   const [health, nodes] = [valueOf(results[0]), valueOf(results[1])];
-  const errors = results.flatMap((result) => (result.status === "rejected" ? problem(result.reason) : []));
+  const errors = results.flatMap((result) =>
+    result.status === "rejected" ? problem(result.reason, button("Retry", reload)) : [],
+  );
   const conditions = mergeConditions(health?.Conditions ?? [], nodes);
   const allClear = errors.length > 0 ? note("No conditions were reported.") : emptyState("Nothing needs attention");
   const description = `What needs attention on ${nodes ? "every node" : "this server"}, and in all Regions of this account.`;

@@ -10,7 +10,7 @@ import { duration, number } from "../../ui/format.js";
 import { lazy, loaded } from "../../ui/loading.js";
 import { markdown } from "../../ui/markdown.js";
 import { alarmChart } from "./alarm.js";
-import { alarmBadge, loadAlarm } from "./alarms.js";
+import { freshBadge, loadAlarm } from "./alarms.js";
 import { fetchSeries, latest, timeRange } from "./metrics.js";
 
 /** @typedef {{ type?: string, x?: number, y?: number, width?: number, height?: number, properties?: Record<string, any> }} Widget */
@@ -74,7 +74,7 @@ const alarmByArn = (arn) => loadAlarm(alarmName(arn), parseArn(arn)?.region);
 /** @param {string} arn */
 function alarmItem(arn) {
   const address = resourceHref(arn);
-  return h("li", {}, address ? link(alarmName(arn), address) : arn, lazy(alarmByArn(arn).then(alarmBadge)));
+  return h("li", {}, address ? link(alarmName(arn), address) : arn, lazy(alarmByArn(arn).then(freshBadge)));
 }
 
 /**

@@ -15,6 +15,7 @@ import { isOwner } from "../access/owner.js";
 import { accessTab } from "../access/resource.js";
 import { homeCrumbs } from "../access/shared.js";
 import { parameterUsage } from "../how-to-use.js";
+import { keyWithState } from "../keys/key.js";
 import { folderCrumbs, pathOf } from "../secrets/folders.js";
 import { valuePanel } from "../secrets/value.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
@@ -84,7 +85,7 @@ function details(parameter) {
     properties(
       ["Parameter ARN", copyable("ARN", parameter.ARN)],
       ["Type", parameter.Type],
-      ["Encryption key", parameterKey(parameter)],
+      ["Encryption key", parameter.KeyId ? keyWithState(parameter.KeyId) : parameterKey(parameter)],
       ["Tier", parameter.Tier],
       ["Version", parameter.Version],
       ["Last changed", dateTime(parameter.LastModifiedDate)],

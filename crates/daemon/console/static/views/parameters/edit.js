@@ -1,6 +1,7 @@
 // Creates a parameter, or stores a new version.
 
 import { call } from "../../api/client.js";
+import { keyReference } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
 import { navigate, parameter as query } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
@@ -34,7 +35,7 @@ export function createParameterPage() {
     "data-invalid": "Enter letters, digits and the characters _.- with a slash before each level.",
   });
   const [description, key] = [input(), input({ placeholder: DEFAULT_KEY })];
-  const keyField = field(optionalLabel("Encryption key"), key, `A key ID, ARN or alias/NAME. ${DEFAULT_KEY_WARNING}`);
+  const keyField = field(optionalLabel("Encryption key"), key, `A key's alias, ID or ARN. ${DEFAULT_KEY_WARNING}`);
   const type = tiles("Parameter type", [
     ["SecureString", "SecureString", "Encrypted under a KMS key."],
     ["String", "String", "Text that is not secret."],
@@ -51,7 +52,7 @@ export function createParameterPage() {
     Name: name.value,
     Description: description.value || undefined,
     Type: type.value(),
-    KeyId: (!keyField.hidden && key.value.trim()) || undefined,
+    KeyId: (!keyField.hidden && keyReference(key.value.trim())) || undefined,
     Tier: tier.value,
     Value,
   });

@@ -1,7 +1,7 @@
 // The type and the key under which the console stores a parameter's next version.
 
 import { call } from "../../api/client.js";
-import { keyLink } from "../../app/links.js";
+import { arnLink } from "../../app/links.js";
 import { properties } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { lazy } from "../../ui/loading.js";
@@ -22,7 +22,7 @@ export function protection(latest, earlier) {
 
 /** Also shows the key that an alias names now, because it may have moved. @param {Protection} settings */
 export function protectionProperties({ Type, KeyId }) {
-  const target = async () => keyLink((await call("kms:DescribeKey", { KeyId })).KeyMetadata.Arn);
+  const target = async () => arnLink((await call("kms:DescribeKey", { KeyId })).KeyMetadata.Arn);
   const canMove = KeyId?.includes("alias/") && KeyId !== DEFAULT_KEY;
   return properties(
     ["Type", Type],

@@ -4,7 +4,6 @@ import { parseArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
 import { isDenied } from "../../api/error.js";
 import { session } from "../../api/worker.js";
-import { keyLink } from "../../app/links.js";
 import { isOnlyShared, may, permissionsOn } from "../../app/own-access.js";
 import { codeBlock, copyable, emptyState, notice, page, panel, properties, stateBadge } from "../../ui/content.js";
 import { dateTime, indentJson, utcDate } from "../../ui/format.js";
@@ -15,6 +14,7 @@ import { isOwner } from "../access/owner.js";
 import { accessTab } from "../access/resource.js";
 import { homeCrumbs } from "../access/shared.js";
 import { secretUsage } from "../how-to-use.js";
+import { keyWithState } from "../keys/key.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
 import { secretActions } from "./actions.js";
 import { folderCrumbs, pathOf } from "./folders.js";
@@ -88,7 +88,7 @@ function details(secret, asset) {
       { title: "Secret details" },
       properties(
         ["Secret ARN", copyable("ARN", secret.ARN)],
-        ["Encryption key", keyLink(secret.KmsKeyId || DEFAULT_KEY)],
+        ["Encryption key", keyWithState(secret.KmsKeyId || DEFAULT_KEY)],
         ["Last retrieved (UTC)", utcDate(secret.LastAccessedDate)],
         ["Created", dateTime(secret.CreatedDate)],
         ["Last changed", dateTime(secret.LastChangedDate)],

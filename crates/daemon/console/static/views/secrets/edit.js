@@ -1,6 +1,7 @@
 // Creates a secret, or stores a new version. The value never appears in an address or in a command.
 
 import { call } from "../../api/client.js";
+import { keyReference } from "../../app/links.js";
 import { navigate, parameter } from "../../app/router.js";
 import { linkButton, submitButton } from "../../ui/buttons.js";
 import { notice, page, panel } from "../../ui/content.js";
@@ -28,7 +29,7 @@ export function createSecretPage() {
   const request = (SecretString) => ({
     Name: name.value,
     Description: description.value || undefined,
-    KmsKeyId: key.value.trim() || undefined,
+    KmsKeyId: keyReference(key.value.trim()) || undefined,
     SecretString,
   });
   const creation = form({
@@ -37,7 +38,7 @@ export function createSecretPage() {
         { title: "Secret details" },
         field("Secret name", name, "For example, shop/database."),
         field(optionalLabel("Description"), description, "Anyone who can list secrets sees the description."),
-        field(optionalLabel("Encryption key"), key, "A key ID, ARN or alias/NAME. Readers need kms:Decrypt on it."),
+        field(optionalLabel("Encryption key"), key, "A key's alias, ID or ARN. Readers need kms:Decrypt on it."),
       ),
       value.element,
       commandPreview(() => [{ operation: "secretsmanager:CreateSecret", input: request(VALUE_FILE) }]),

@@ -4,7 +4,7 @@ import { mapPages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
 import { href, parameter as query } from "../../app/router.js";
-import { link, linkButton } from "../../ui/buttons.js";
+import { button, link, linkButton } from "../../ui/buttons.js";
 import { card, emptyState, muted, note, page, stateBadge, status } from "../../ui/content.js";
 import { fill, h } from "../../ui/dom.js";
 import { noMatches, refreshButton, searchFilter, selectFilter } from "../../ui/filters.js";
@@ -84,7 +84,7 @@ function contents(folder) {
     const children = childrenOf(folder);
     let batches = 0;
     return mapPages(
-      merge(sources, (error) => own.append(problem(error))),
+      merge(sources, (error) => own.append(problem(error, button("Retry", refresh)))),
       (entries) => {
         if (++batches === 2) own.append(note(PARTLY_SORTED));
         return search ? entries : children(entries);
