@@ -74,10 +74,10 @@ fn user_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "The cluster has 1,024 users, or the HSM is out of memory: delete users or keys"
         }
         (api::DeleteUser::NUMBER, ErrorCode::ActionProhibited) => {
-            "The user still owns keys or other objects: to keep them, give the account to a successor with user change-password and a new signing key, which two admins approve if a key has a quorum; otherwise delete them first. The kmsuser of a protected cluster cannot be deleted"
+            "The user is the kmsuser of a protected cluster, which cannot be deleted, or still owns keys or other objects: to keep them, give the account to a successor with user change-password and a new signing key, which two admins approve if a key has a quorum; otherwise delete them first"
         }
         (api::ChangePassword::NUMBER | api::SetMfaKey::NUMBER, ErrorCode::ActionProhibited) => {
-            "Only the key store can change kmsuser in a protected cluster: first run `strongroom key unprotect --cluster ID`"
+            "Only the key store can change kmsuser in a protected cluster: end a lockout with user unlock, or first run `strongroom key unprotect --cluster ID`"
         }
         (
             api::DeleteUser::NUMBER
@@ -232,6 +232,9 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::ActionProhibited) => {
             "The key already exists in the destination cluster"
+        }
+        (api::ImportKeyReplica::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
+            "The key was not copied, because it belongs to kmsuser and the destination cluster is protected: copy such keys before you protect the cluster"
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::ArgumentsBad) => {
             "The key's owner and shared users must exist in the destination cluster: see user replicate"

@@ -102,6 +102,10 @@ impl Hsm {
             return Err(ErrorCode::KeyHandleInvalid);
         }
         check_users(&object, &context.state.records())?;
+        // The usual code of a reservation would say that this cluster already has the key.
+        context
+            .check_reservation(&pending, Some(object.owner))
+            .map_err(|_| ErrorCode::KeyFunctionNotPermitted)?;
         check_approvers(&object, approvers, &context.state.records())?;
         let mut set = AttributeSet::from_attributes(object.attributes());
         if !context.is_admin() {

@@ -178,3 +178,26 @@ fn no_quorum_shuts_the_key_store_out_of_a_protected_cluster() {
     let repair = reset_password(KEY_STORE_USER);
     cluster.request(&admin, &repair).unwrap();
 }
+
+#[test]
+fn a_protected_clone_tells_a_refused_replica_from_one_that_it_has() {
+    let mut source = Cluster::with_users(1);
+    let admin = source.log_in("admin");
+    let creation = create_user(KEY_STORE_USER);
+    source.request(&admin, &creation).unwrap();
+    let store = source.log_in_from(STORE);
+    let older = source.generate_key(&store, token_key());
+    let mut clone = Cluster::start(2, source.disk.clone());
+    let newer = source.generate_key(&store, token_key());
+    clone.report_protection(true);
+    let destination = clone.log_in("admin");
+    for (key, expected) in [
+        (older, ErrorCode::ActionProhibited),
+        (newer, ErrorCode::KeyFunctionNotPermitted),
+    ] {
+        let replica = source.call(&admin, &api::ExportKeyReplica { key }).unwrap();
+        let sealed = &replica.sealed;
+        let imported = clone.call(&destination, &api::ImportKeyReplica { sealed });
+        assert_eq!(imported.err(), Some(expected));
+    }
+}
