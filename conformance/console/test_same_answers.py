@@ -135,11 +135,11 @@ def test_every_lockout_gets_the_refusal_of_the_command(console: Console, account
     console.click("Add to group")
     console.field("Group name").fill("suspended")
     check_refused("Add to group")
-    # With and without the end of its sessions, which are different operations.
-    for verb, ends_sessions in [("Deactivate", True), ("Delete", False)]:
+    # With the end of its sessions it would be a revocation, which is never refused.
+    for verb in ("Deactivate", "Delete"):
         console.open("users/ann?tab=credentials")
         console.click(f"{verb} {ann['AccessKeyId']}")
-        console.dialog.get_by_role("checkbox").set_checked(ends_sessions)
+        console.dialog.get_by_role("checkbox").uncheck()
         check_refused(verb, expected="First create another access key")
 
     # Ann now administers only through a role.

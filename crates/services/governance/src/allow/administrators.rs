@@ -57,14 +57,13 @@ struct Outcome<'o> {
 }
 
 impl<'c> Change<'c> {
-    /// Rehearses a call of IAM, and fails as that call would.
+    /// Rehearses a call of IAM, and fails as that call would. A credential that it names counts as lost.
     pub(super) async fn of_step(iam: &Iam<'_>, step: &'c Step) -> Result<Self, Failure> {
         let (written, Step(form)) = (iam.foresee(step).await?, step);
-        let is_activation = form.get("Status") == Some("Active");
         Ok(Self {
             written,
             deleted: None,
-            lost_key: form.get("AccessKeyId").filter(|_| !is_activation),
+            lost_key: form.get("AccessKeyId"),
             lost_device: form.get("SerialNumber"),
         })
     }
@@ -91,7 +90,10 @@ pub(super) async fn require_one_left(iam: &Iam<'_>, change: &Change<'_>) -> Resu
         return Ok(());
     }
     let remedy = match change.lost_key {
-        Some(_) => "First create another access key, or add another administrator.",
+        Some(_) => {
+            "First create another access key, or add another administrator. If the key has leaked, \
+             revoke it together with its sessions."
+        }
         None => "First add another administrator who has an access key.",
     };
     let message = format!("{LOCKOUT_REFUSAL}, so nothing was changed. {remedy}");

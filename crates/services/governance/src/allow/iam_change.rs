@@ -19,7 +19,7 @@ use super::administrators::{Change, require_one_left};
 use super::holder::Holder;
 use super::iam::{Iam, Step};
 use super::succession::{Loss, Settlement, Succession};
-use super::{is_on, sessions};
+use super::{invalid, is_on, sessions};
 use crate::question::text_list;
 
 pub(crate) struct ApplyIamChange;
@@ -53,14 +53,20 @@ impl Operation for ApplyIamChange {
     async fn run(request: Authorized<'_, Self>) -> Result<ApplyIamChangeResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (iam, step, effect) = (Iam::new(call)?, step(input), Effect::of(input.operation));
-        let _guard = iam.lock().await;
+        let (is_dry_run, is_guarded) = (is_on(input.is_dry_run), needs_lockout_check(call, input)?);
+        let _guard = match is_guarded && !is_dry_run {
+            true => Some(iam.lock().await),
+            false => None,
+        };
         let change = Change::of_step(&iam, &step).await?;
-        require_one_left(&iam, &change).await?;
+        require_known_parameters(input.operation, &step)?;
+        if is_guarded {
+            require_one_left(&iam, &change).await?;
+        }
         let holder = effect
             .kind()
             .map(|kind| named(call, input, kind))
             .transpose()?;
-        let is_dry_run = is_on(input.is_dry_run);
         let shares = match &holder {
             Some(holder) => settle_shares(&iam, input, holder).await?,
             None => Settlement::default(),
@@ -164,6 +170,57 @@ fn step(input: &ApplyIamChangeRequest) -> Step {
         .into_iter()
         .filter_map(|(name, value)| Some((name, value?)));
     Step::new(input.operation.as_str(), given)
+}
+
+/// Refuses a member of the request that `operation` would ignore.
+fn require_known_parameters(operation: IamOperation, Step(form): &Step) -> Result<(), Failure> {
+    use IamOperation as Name;
+    let known: &[&str] = match operation {
+        Name::AddUserToGroup | Name::RemoveUserFromGroup => &["GroupName", "UserName"],
+        Name::AttachGroupPolicy | Name::DetachGroupPolicy => &["GroupName", "PolicyArn"],
+        Name::AttachRolePolicy | Name::DetachRolePolicy => &["RoleName", "PolicyArn"],
+        Name::AttachUserPolicy | Name::DetachUserPolicy => &["UserName", "PolicyArn"],
+        Name::CreatePolicyVersion => &["PolicyArn", "PolicyDocument", "SetAsDefault"],
+        Name::DeactivateMfaDevice => &["UserName", "SerialNumber"],
+        Name::DeleteAccessKey => &["UserName", "AccessKeyId"],
+        Name::DeleteGroupPolicy => &["GroupName", "PolicyName"],
+        Name::DeleteRolePolicy => &["RoleName", "PolicyName"],
+        Name::DeleteUserPolicy => &["UserName", "PolicyName"],
+        Name::PutGroupPolicy => &["GroupName", "PolicyName", "PolicyDocument"],
+        Name::PutRolePolicy => &["RoleName", "PolicyName", "PolicyDocument"],
+        Name::PutUserPolicy => &["UserName", "PolicyName", "PolicyDocument"],
+        Name::UpdateAccessKey => &["UserName", "AccessKeyId", "Status"],
+        Name::UpdateAssumeRolePolicy => &["RoleName", "PolicyDocument"],
+    };
+    for (name, _) in &form.parameters {
+        if !known.contains(&name.as_str()) {
+            let action = &form.action;
+            return Err(invalid(format!("{action} does not take {name}. Omit it.")));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the change must spare the last administrator. Somebody else's access key may have
+/// leaked, so its revocation always acts at once.
+fn needs_lockout_check(call: &Call<'_>, input: &ApplyIamChangeRequest) -> Result<bool, Failure> {
+    let status = input.status.as_ref().map(ResourceName::as_str);
+    match input.operation {
+        IamOperation::UpdateAccessKey if status == Some("Active") => Ok(false),
+        IamOperation::DeleteAccessKey | IamOperation::UpdateAccessKey => {
+            let (Some(id), Some(key)) = (call.caller.person_id(), &input.access_key_id) else {
+                return Ok(false);
+            };
+            let (user, key) = (call.core.records.user_with_id(id)?, key.as_str());
+            Ok(user.is_some_and(|user| {
+                user.record
+                    .access_keys
+                    .iter()
+                    .any(|own| own.as_str() == key)
+            }))
+        }
+        _ => Ok(true),
+    }
 }
 
 /// Returns the holder of type `kind` that `input` names, and that its rehearsal has found.

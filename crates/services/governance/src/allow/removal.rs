@@ -83,7 +83,7 @@ impl Operation for RemovePrincipal {
         let members = holder.members(call).await?;
         require_other(call, &holder, &members)?;
         let mut plan = Plan::read(&iam, &holder, &members).await?;
-        plan.add_keys(call, &holder).await?;
+        plan.add_keys(&iam, &holder).await?;
         for step in &plan.steps {
             iam.rehearse(step)
                 .await
@@ -211,7 +211,8 @@ impl Plan {
 
     /// Adds the key policies that name it and its grants in all Regions, as far as the caller may
     /// list them.
-    async fn add_keys(&mut self, call: &Call<'_>, holder: &Holder) -> Result<(), Failure> {
+    async fn add_keys(&mut self, iam: &Iam<'_>, holder: &Holder) -> Result<(), Failure> {
+        let call = iam.call;
         let (records, account) = (&call.core.records, call.caller.account);
         let grantee = GrantParty::Identity(account, holder.entity().id.clone());
         let may_list_keys = may_list(call, AssetType::Key)?;
@@ -219,7 +220,7 @@ impl Plan {
             aside().await;
             self.regions.insert(name.region.to_string());
             if may_list_keys {
-                self.holdings.extend(key_policy(call, &name, holder)?);
+                self.holdings.extend(key_policy(iam, &name, holder)?);
             }
             let found =
                 scan::all(|after, limit| records.list_grants_to(&name, &grantee, after, limit))
@@ -349,8 +350,8 @@ async fn all_keys(call: &Call<'_>) -> Result<Vec<KeyName>, Failure> {
 }
 
 /// Describes the policy of a key if it names `holder`, who may be its only administrator.
-fn key_policy(call: &Call<'_>, name: &KeyName, holder: &Holder) -> Result<Option<String>, Failure> {
-    let records = &call.core.records;
+fn key_policy(iam: &Iam<'_>, name: &KeyName, holder: &Holder) -> Result<Option<String>, Failure> {
+    let (call, records) = (iam.call, &iam.call.core.records);
     let policy = records.policy(name)?;
     // Stored policies name users and roles by their unique IDs.
     if policy.is_none_or(|policy| !policy.record.document.contains(&holder.entity().id)) {
@@ -359,6 +360,10 @@ fn key_policy(call: &Call<'_>, name: &KeyName, holder: &Holder) -> Result<Option
     let Some(key) = records.key(name)? else {
         return Ok(None);
     };
+    // The operation's own action suffices, because the warning matters most if only `holder` has access.
+    if !iam.may_call()? && !may(call, "kms:GetKeyPolicy", &ResourceRef::Key(&key))? {
+        return Ok(None);
+    }
     let warning = match may(call, "kms:PutKeyPolicy", &ResourceRef::Key(&key))? {
         true => "",
         false => {

@@ -3,6 +3,9 @@
 //!
 //! INVARIANT: the shares are settled before the ownership ends, and under the account's lock. A call
 //! that fails in between therefore leaves none without an owner, and can be repeated.
+//!
+//! INVARIANT: a caller learns no more than the number of the shares whose recipients' policies it may
+//! not read.
 
 use strongroom_aws::error::KmsException;
 use strongroom_aws::strongroom::{
@@ -127,15 +130,13 @@ impl<'s> Succession<'s> {
     ) -> Result<Settlement, Failure> {
         let successor = match choice.map(|choice| (is_on(choice.is_revoked), &choice.successor)) {
             None | Some((true, None)) => None,
-            Some((false, Some(name))) => {
-                let kinds = [HolderType::User, HolderType::Role];
-                Some(Holder::find(self.iam, &kinds, name.as_str()).await?)
-            }
+            Some((false, Some(name))) => Some(find_successor(self.iam, name.as_str()).await?),
             Some(_) => return Err(invalid("Shares needs either Revoke or HandOverTo.")),
         };
         if self.is_empty() {
             return Ok(Settlement::default());
         }
+        self.require_readable()?;
         let shares = self.shares().map(|shared| shared.describe(self.iam.call));
         let described = HeldPermissionList(shares.collect::<Result<_, _>>()?);
         match choice {
@@ -169,7 +170,8 @@ impl<'s> Succession<'s> {
             result.map_err(|failure| {
                 with_remark(
                     failure,
-                    "It holds what the owner shared. Nothing was changed.",
+                    "It holds what the owner shared, so ask an administrator who may change its \
+                     policies. Nothing was changed.",
                 )
             })?;
         }
@@ -193,6 +195,25 @@ impl<'s> Succession<'s> {
         self.recipients
             .iter()
             .flat_map(|recipient| &recipient.shares)
+    }
+
+    /// Requires that the caller may read every policy that has one of the shares.
+    fn require_readable(&self) -> Result<(), Failure> {
+        let mut hidden = 0_usize;
+        for recipient in &self.recipients {
+            if !may_read(self.iam, &recipient.holder)? {
+                hidden += recipient.shares.len();
+            }
+        }
+        if hidden == 0 {
+            return Ok(());
+        }
+        let message = format!(
+            "This ends an ownership, and you may not read {hidden} of the permissions that the owner \
+             shared. Ask an administrator who may read and change the policies of their recipients, or \
+             call IAM directly, which leaves them in force. Nothing was changed."
+        );
+        Err(refuse_with(KmsException::Conflict, message))
     }
 
     fn is_owner(&self, id: &str) -> bool {
@@ -220,15 +241,19 @@ impl<'s> Succession<'s> {
         let Some(text) = holder.access_document().filter(has_share) else {
             return Ok(None);
         };
-        AccessPolicy::parse(text).map(Some).ok_or_else(|| {
-            let message = format!(
-                "The inline policy {ACCESS_POLICY} of {} has a share of this owner, but was edited by \
-                 hand, so nothing was changed, and that share cannot be revoked. \
-                 {EDITED_REMEDY} Then repeat this change.",
-                holder.label()
-            );
-            refuse_with(KmsException::Conflict, message)
-        })
+        if let Some(policy) = AccessPolicy::parse(text) {
+            return Ok(Some(policy));
+        }
+        let label = match self.iam.owned.is_some() || may_read(self.iam, holder)? {
+            true => holder.label(),
+            false => "a principal whose policies you may not read".to_owned(),
+        };
+        let message = format!(
+            "The inline policy {ACCESS_POLICY} of {label} has a share of this owner, but was edited by \
+             hand, so nothing was changed, and that share cannot be revoked. \
+             {EDITED_REMEDY} Then repeat this change."
+        );
+        Err(refuse_with(KmsException::Conflict, message))
     }
 
     /// Returns the permissions that the user or role with the unique ID `id` will have.
@@ -315,6 +340,33 @@ impl Recipient {
             }
         }
     }
+}
+
+/// Returns whether the operation has an action of its own, and the caller has that.
+fn may_read_all(iam: &Iam<'_>) -> Result<bool, Failure> {
+    Ok(iam.action().starts_with("strongroom:") && iam.may_call()?)
+}
+
+/// Returns whether the caller may learn which permissions `holder` has.
+fn may_read(iam: &Iam<'_>, holder: &Holder) -> Result<bool, Failure> {
+    Ok(may_read_all(iam)? || holder.may(iam, "iam:Get{}Policy")?)
+}
+
+/// Finds the new owner. One whose policies the caller may not read is refused like a missing one.
+async fn find_successor(iam: &Iam<'_>, name: &str) -> Result<Holder, Failure> {
+    let kinds = [HolderType::User, HolderType::Role];
+    if may_read_all(iam)? {
+        return Holder::find(iam, &kinds, name).await;
+    }
+    if let Ok(Some(holder)) = Holder::named(iam.call, &kinds, name)
+        && may_read(iam, &holder)?
+    {
+        return Ok(holder);
+    }
+    Err(invalid(
+        "HandOverTo must name one user or role whose policies you may read, as user/NAME or \
+         role/NAME. Nothing was changed.",
+    ))
 }
 
 fn is_same(one: &Holder, other: &Holder) -> bool {

@@ -14,7 +14,6 @@ use strongroom_core::identity::iam_arn;
 use strongroom_store::StoreVersion;
 
 use super::{UNFINALIZED, end_all, source};
-use crate::allow::administrators::{Change, require_one_left};
 use crate::allow::holder::{self, Holder};
 use crate::allow::iam::{Iam, PARTITION, with_remark};
 use crate::allow::{invalid, is_on, not_found};
@@ -120,9 +119,8 @@ impl Operation for RevokeAccessKey {
         };
         let stored = call.core.records.access_key(id)?;
         let iam = Iam::new(call)?;
-        let _guard = iam.lock().await;
+        // The key may have leaked, so this takes no lock and does not spare the last administrator.
         // IAM refuses the key of another user.
-        require_one_left(&iam, &Change::of_step(&iam, &step).await?).await?;
         iam.run(&step).await?;
         let owner = stored.and_then(|stored| stored.record.user.clone());
         let owner = owner.ok_or(Failure::Conflict)?;

@@ -1,4 +1,5 @@
-//! No change locks out the last administrator, and each is possible once there is another.
+//! Only the revocation of an access key can lock out the last administrator. Each other change is
+//! possible once there is another administrator.
 
 use serde_json::{Value, json};
 use strongroom_core::storage::records::{SessionClaimsRecord, SessionOf, SessionRecord};
@@ -110,10 +111,6 @@ fn lockouts(key: &str) -> Vec<(&'static str, Value)> {
             "RemoveGroupMember",
             json!({"Group": "admins", "User": "ann"}),
         ),
-        (
-            "RevokeAccessKey",
-            json!({"User": "ann", "AccessKeyId": key}),
-        ),
     ]);
     all
 }
@@ -139,6 +136,75 @@ async fn the_last_administrator_stays() {
     team.call(&ann, "RemovePrincipal", json!({"Principal": "retired"}))
         .await
         .unwrap();
+}
+
+#[tokio::test]
+async fn the_leaked_key_of_the_last_administrator_is_revoked() {
+    let of_iam = json!({"Operation": "UpdateAccessKey", "UserName": "ann", "Status": "Inactive"});
+    for (name, operation, mut input) in [
+        ("ann", "RevokeAccessKey", json!({"User": "ann"})),
+        ("soc", "RevokeAccessKey", json!({"User": "ann"})),
+        (
+            "soc",
+            "RevokeAccessKey",
+            json!({"User": "ann", "Deactivate": true}),
+        ),
+        ("soc", "ApplyIamChange", of_iam),
+        (
+            "soc",
+            "ApplyIamChange",
+            json!({"Operation": "DeleteAccessKey", "UserName": "ann"}),
+        ),
+    ] {
+        let (team, key) = with_one_administrator().await;
+        let statement = json!([{"Effect": "Allow", "Action": "iam:*AccessKey", "Resource": "*"}]);
+        team.bench.user_with("soc", statement).await;
+        input["AccessKeyId"] = key.as_str().into();
+        let caller = team.bench.user(name);
+        team.call(&caller, operation, input).await.unwrap();
+        let stored = team.bench.core.records.access_key(&key).unwrap();
+        assert!(
+            stored.is_none_or(|key| key.record.inactive),
+            "{name} {operation}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_member_that_the_call_of_iam_would_ignore_is_refused() {
+    let (team, key) = with_one_administrator().await;
+    let ann = team.bench.user("ann");
+    let mut input = json!({"Operation": "DeleteAccessKey", "UserName": "ann", "AccessKeyId": key, "Status": "Active"});
+    let refusal = team.call(&ann, "ApplyIamChange", input.clone()).await;
+    check(&refusal.unwrap_err(), "does not take Status");
+    input["Operation"] = "UpdateAccessKey".into();
+    team.call(&ann, "ApplyIamChange", input).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_removal_names_only_the_key_policies_that_the_caller_may_read() {
+    let team = Team::new().await;
+    let principals = json!({"AWS": ["000000000000", team.bench.user("dave").arn]});
+    let document = policy(
+        &json!({"Effect": "Allow", "Principal": principals, "Action": "kms:*", "Resource": "*"}),
+    );
+    team.root(
+        "kms:PutKeyPolicy",
+        json!({"KeyId": team.key, "Policy": document}),
+    )
+    .await;
+    for (action, is_named) in [
+        ("kms:ListKeys", false),
+        ("kms:GetKeyPolicy", true),
+        ("strongroom:RemovePrincipal", true),
+    ] {
+        let statement =
+            json!([{"Effect": "Allow", "Action": ["iam:*", "kms:List*", action], "Resource": "*"}]);
+        let desk = team.bench.user_with("desk", statement).await;
+        let input = json!({"Principal": "dave", "DryRun": true});
+        let plan = team.call(&desk, "RemovePrincipal", input).await.unwrap();
+        assert_eq!(plan.to_string().contains(&team.key), is_named, "{action}");
+    }
 }
 
 #[tokio::test]

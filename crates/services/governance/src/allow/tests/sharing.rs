@@ -677,6 +677,42 @@ async fn no_ownership_ends_without_a_choice_about_its_shares() {
 }
 
 #[tokio::test]
+async fn shares_are_only_counted_for_a_caller_who_may_not_read_them() {
+    let team = with_shared_secret().await;
+    let allowing =
+        |actions: &[&str]| json!([{"Effect": "Allow", "Action": actions, "Resource": "*"}]);
+    let departure = |member: &str, value: Value| {
+        let mut input =
+            json!({"Operation": "RemoveUserFromGroup", "GroupName": "leads", "UserName": "lead"});
+        input[member] = value;
+        input
+    };
+    let statements = allowing(&["iam:RemoveUserFromGroup"]);
+    let desk = team.bench.user_with("desk", statements).await;
+    let (counted, unnamed) = ("may not read 1 of the permissions", "HandOverTo must name");
+    for (member, value, expected) in [
+        ("DryRun", json!(true), counted),
+        ("DryRun", json!(false), "Ask an administrator"),
+        ("Shares", json!({"Revoke": true}), counted),
+        ("Shares", json!({"HandOverTo": "heir"}), unnamed),
+        ("Shares", json!({"HandOverTo": "absent"}), unnamed),
+    ] {
+        let input = departure(member, value);
+        let refusal = team.call(&desk, "ApplyIamChange", input).await.unwrap_err();
+        check(&refusal, expected);
+        assert!(
+            !refusal.contains("dave") && !refusal.contains("shop"),
+            "{refusal}"
+        );
+    }
+    let statements = allowing(&["iam:RemoveUserFromGroup", "iam:GetUserPolicy"]);
+    let desk = team.bench.user_with("desk", statements).await;
+    let input = departure("DryRun", json!(true));
+    let plan = team.call(&desk, "ApplyIamChange", input).await.unwrap();
+    assert_eq!(plan["Orphaned"][0]["Holder"], "user/dave");
+}
+
+#[tokio::test]
 async fn a_revocation_settles_only_the_shares_that_it_names() {
     let team = with_shared_secret().await;
     team.give("lead", "secret shopping/*", "read share", None)
