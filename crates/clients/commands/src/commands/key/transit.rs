@@ -122,14 +122,15 @@ fn plan(
     api_client: &mut ApiClient,
 ) -> Result<Vec<Plan>, BoxError> {
     let names = mount.list()?;
-    if let Some(unknown) = arguments.exclude.iter().find(|name| !names.contains(name)) {
+    // Messages and plans show a name without its control characters.
+    let selects = |option: &str, name: &str| option == name || option == printable(name);
+    let is_known = |option: &str| names.iter().any(|name| selects(option, name));
+    let is_excluded = |name: &str| arguments.exclude.iter().any(|option| selects(option, name));
+    if let Some(unknown) = arguments.exclude.iter().find(|option| !is_known(option)) {
         return Err(format!("--exclude: the mount has no key {unknown}").into());
     }
     let (mut plans, mut faults) = (Vec::new(), Vec::new());
-    for name in names
-        .iter()
-        .filter(|name| !arguments.exclude.contains(name))
-    {
+    for name in names.iter().filter(|name| !is_excluded(name)) {
         let planned = mount.describe(name).and_then(|key| {
             let missing = match key.kind.spec {
                 SYMMETRIC => symmetric::count_missing(api_client, &key)?,
