@@ -1,4 +1,4 @@
-"""A change of access sends a message if and only if an outsider gains a call, or a recent caller loses one."""
+"""A change of access sends a message if and only if an outsider gains a permission, or a recent caller loses a call."""
 
 import collections
 import dataclasses
@@ -21,6 +21,8 @@ OTHER = "444455556666"
 OUTSIDER = f"account {OTHER}"
 APP, FRONT, BACK = "user/app", "role/front", "role/back"
 ENCRYPT, DECRYPT, READ = "kms:Encrypt", "kms:Decrypt", "secretsmanager:GetSecretValue"
+# The permission to read the secret, whether or not the caller may use its key.
+ADMITTED = "admitted"
 SECRET = "the secret db"
 KEYS = ["the key alias/a", "the key alias/b"]
 MOVING = "alias/current"
@@ -44,6 +46,13 @@ def succeeds(call: Call) -> bool:
             raise
         return False
     return True
+
+
+def is_admitted(secrets: Client, secret: str) -> bool:
+    """Reads a version that does not exist, which needs no key."""
+    with pytest.raises(ClientError, match=r"ResourceNotFound|AccessDenied") as raised:
+        secrets.get_secret_value(SecretId=secret, VersionStage="missing")
+    return "ResourceNotFound" in str(raised.value)
 
 
 @dataclasses.dataclass
@@ -130,6 +139,8 @@ class World:
                 calls[caller, ENCRYPT, label] = partial(kms.encrypt, KeyId=key, Plaintext=VALUE)
                 calls[caller, DECRYPT, label] = partial(kms.decrypt, CiphertextBlob=self.ciphertexts[key])
             access.uses |= {use for use, call in calls.items() if succeeds(call)}
+            if is_admitted(secrets, self.secret):
+                access.uses.add((caller, ADMITTED, SECRET))
             for role in {OUTSIDER: [FRONT, BACK], FRONT: [BACK]}.get(caller, []):
                 if succeeds(partial(self.assume, sts, role)):
                     access.roles.add((caller, role))
@@ -149,7 +160,7 @@ class World:
             self.secrets.put_secret_value(SecretId="db", SecretString=VALUE)
         self.access = self.probe()
         opened = self.access.opened_since(before)
-        lost = {use for use in before.uses - self.access.uses if use[0] != named}
+        lost = {use for use in before.uses - self.access.uses if use[0] != named and use[1] != ADMITTED}
         received = self.receive(bool(opened or lost) + (self.key_named(MOVING) != target) + has_moved)
         messages = [message for message in received if MARKER not in message["Subject"]]
         verdicts = [message for message in messages if "The change " in message["Subject"]]
@@ -296,6 +307,42 @@ def test_changes_that_work_through_another_document(world: World) -> None:
     assert f"{FRONT} will be unable to decrypt the next version of {SECRET}" in moved
 
 
+def test_sharing_a_secret_is_reported_whatever_the_state_of_its_key(world: World) -> None:
+    site, secrets, theirs = world.site, world.secrets, world.clients[OUTSIDER][1]
+    former, closed = world.keys.values()
+    opening = policy(allow("kms:*", Principal={"AWS": ACCOUNT}), allow(DECRYPT, Principal={"AWS": OTHER}))
+    world.check(lambda: world.kms.put_key_policy(KeyId=former, Policy=opening))
+    old = secrets.create_secret(Name="old", SecretString=VALUE, KmsKeyId=former)["ARN"]
+    secrets.update_secret(SecretId=old, KmsKeyId=closed)
+    secrets.put_secret_value(SecretId=old, SecretString="new")
+    locked = secrets.create_secret(Name="locked", SecretString=VALUE, KmsKeyId=closed)["ARN"]
+    sharing = policy(allow(READ, Principal={"AWS": OTHER}))
+    for name, secret in {"old": old, "locked": locked}.items():
+        share = partial(secrets.put_resource_policy, SecretId=secret, ResourcePolicy=sharing)
+        site.causes("reachable", f"opens the secret {name} to {OUTSIDER}.", share)
+    assert not succeeds(lambda: theirs.get_secret_value(SecretId=locked))
+    assert theirs.get_secret_value(SecretId=old, VersionStage="AWSPREVIOUS")["SecretString"] == VALUE
+    later = site.causes("reachable", OUTSIDER, lambda: world.kms.put_key_policy(KeyId=closed, Policy=opening))
+    assert opened_in(later["Subject"]) == {KEYS[1], "the secret old", "the secret locked"}
+
+
+def test_any_action_is_an_opening(world: World) -> None:
+    site, iam, outside = world.site, world.iam, {"AWS": OTHER}
+    for action in ("RotateSecret", "TagResource", "DeleteResourcePolicy", "ReplicateSecretToRegions"):
+        sharing = policy(allow(f"secretsmanager:{action}", Principal=outside))
+        share = partial(world.secrets.put_resource_policy, SecretId="db", ResourcePolicy=sharing)
+        site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", share)
+    describing = policy(allow("kms:*", Principal={"AWS": ACCOUNT}), allow("kms:DescribeKey", Principal=outside))
+    share = partial(world.kms.put_key_policy, KeyId=world.keys[KEYS[0]], Policy=describing)
+    site.causes("reachable", f"opens {KEYS[0]} to {OUTSIDER}.", share)
+
+    site.server.connect("ssm").put_parameter(Name="/token", Value=VALUE, Type="String")
+    world.check(lambda: iam.update_assume_role_policy(RoleName="front", PolicyDocument=world.trust(OTHER)))
+    labelling = policy(allow("ssm:LabelParameterVersion"))
+    share = partial(iam.put_role_policy, RoleName="front", PolicyName="work", PolicyDocument=labelling)
+    site.causes("reachable", f"parameter /token to {OUTSIDER} through {FRONT}.", share)
+
+
 def test_tags_and_aliases_that_conditions_test(world: World) -> None:
     site, kms, key, ssm = world.site, world.kms, world.keys[KEYS[0]], world.site.server.connect("ssm")
     ssm.put_parameter(Name="/token", Value=VALUE, Type="String")
@@ -306,7 +353,7 @@ def test_tags_and_aliases_that_conditions_test(world: World) -> None:
     world.check(lambda: world.iam.update_assume_role_policy(RoleName="front", PolicyDocument=world.trust(OTHER)))
     tags = [{"Key": "shared", "Value": "a b=c"}]
     assert world.check_with_undo(lambda: kms.tag_resource(KeyId=key, Tags=[{"TagKey": "shared", "TagValue": "a b=c"}]))
-    world.secrets.tag_resource(SecretId="db", Tags=tags)
+    assert world.check(lambda: world.secrets.tag_resource(SecretId="db", Tags=tags))
     # The role could not decrypt the secret until now.
     aliasing = partial(kms.create_alias, AliasName="alias/shared", TargetKeyId=key)
     assert opened_in(site.causes("reachable", OUTSIDER, aliasing)["Subject"]) == {KEYS[0], SECRET}

@@ -95,8 +95,18 @@ pub(super) struct Access {
 struct Request<'r> {
     action: &'static str,
     stated: Stated<'r>,
-    /// Whether it reads the next version of a secret, rather than the current one.
-    is_for_next: bool,
+    scope: Scope,
+}
+
+/// The permissions that a [`Request`] needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    /// Only that on the secret or parameter itself.
+    WithoutKey,
+    /// That on the resource, and that on the key of its current version, if it has one.
+    CurrentVersion,
+    /// That on the secret, and that on the key of its next version.
+    NextVersion,
 }
 
 impl<'c> Comparison<'c> {
@@ -215,18 +225,27 @@ impl<'c> Comparison<'c> {
         if direction == Direction::Gain {
             std::mem::swap(&mut wide, &mut narrow);
         }
-        for is_for_next in [false, true] {
-            if is_for_next && action != READ_SECRET {
-                break;
-            }
+        // A permission is a gain even while the key is unusable. An older version or a replica can
+        // have another key, and another account can open its own key unnoticed.
+        let counts_alone =
+            direction == Direction::Gain && !matches!(resource.after, Resource::Key(..));
+        let scopes = [
+            counts_alone.then_some(Scope::WithoutKey),
+            Some(Scope::CurrentVersion),
+            (action == READ_SECRET).then_some(Scope::NextVersion),
+        ];
+        for scope in scopes.into_iter().flatten() {
             let request = Request {
                 action,
                 stated,
-                is_for_next,
+                scope,
             };
             self.budget.spend(1).await?;
             let more = request.access(wide.0, wide.1).await?;
             if !more.is_possible {
+                if scope == Scope::WithoutKey {
+                    break;
+                }
                 continue;
             }
             self.budget.spend(1).await?;
@@ -234,7 +253,7 @@ impl<'c> Comparison<'c> {
             // The evaluator does not tell the constraints of two grants apart.
             let may_be_granted = self.touched.grantee.is_some() && less.is_conditional();
             if may_be_granted || more.exceeds(&less) {
-                let extent = match (is_for_next, less.is_possible) {
+                let extent = match (scope == Scope::NextVersion, less.is_possible) {
                     (_, true) => Extent::Conditions,
                     (true, false) => Extent::NextVersion,
                     (false, false) => Extent::Whole,
@@ -323,7 +342,12 @@ impl Request<'_> {
         let Some(own) = conditions(evaluator, &level) else {
             return Ok(Access::default());
         };
-        let level = match key_need(evaluator, resource, self.action, self.is_for_next)? {
+        let need = match self.scope {
+            Scope::WithoutKey => None,
+            Scope::CurrentVersion => key_need(evaluator, resource, self.action, false)?,
+            Scope::NextVersion => key_need(evaluator, resource, self.action, true)?,
+        };
+        let level = match need {
             Some(need) => {
                 evaluator
                     .key_use(subject, resource.service(), &need)

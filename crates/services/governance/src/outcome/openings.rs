@@ -11,6 +11,7 @@ use strongroom_core::failure::{Failure, Unreadable};
 use strongroom_core::harm::reach::Unchecked;
 use strongroom_core::harm::{NAMES_SHOWN_MAX, enumerate, exposure};
 use strongroom_core::identity::documents_of;
+use strongroom_core::operation::ResourceKind;
 use strongroom_core::storage::records::GrantParty;
 use strongroom_policy::{Grammar, Listed, Policy, PolicyType, matches_pattern};
 
@@ -18,8 +19,10 @@ use super::comparison::{Both, Comparison, Difference, Direction, resource_label,
 use super::routes::{self, Route, outsider_label};
 use super::touched::holds_any;
 use crate::access::subject::{Kind, Subject, label_of};
-use crate::allow::rights::uses_of;
 use crate::explain::{Resource, caller_with_id};
+
+/// These actions give no access to a resource that exists.
+const CREATIONS: [&str; 2] = ["kms:CreateKey", "secretsmanager:CreateSecret"];
 
 /// The ARNs of the opened resources, by the ARN of the role that leads to them, if any, and by the
 /// label of the outsider.
@@ -194,23 +197,34 @@ impl Openings {
     }
 }
 
-/// Returns the first use of `resource` that `subject` has gained.
+/// Returns the first permission on `resource` that `subject` has gained.
 async fn gain(
     comparison: &mut Comparison<'_>,
     subject: &Both<Subject>,
     resource: &Both<Resource>,
 ) -> Result<Option<Difference>, Unchecked> {
-    let named = kind_and_name(resource.after.arn());
-    let Some((kind, _)) = named.filter(|_| may_have_grant(comparison, &subject.after)) else {
+    if kind_and_name(resource.after.arn()).is_none() || !may_have_grant(comparison, &subject.after)
+    {
         return Ok(None);
-    };
-    for action in uses_of(kind) {
+    }
+    let actions = actions_on(comparison.after.call, resource.after.service());
+    for action in actions {
         let found = comparison.difference(Direction::Gain, (subject, resource), action, &|_| None);
         if let Some(gain) = found.await? {
             return Ok(Some(gain));
         }
     }
     Ok(None)
+}
+
+/// Returns every action of `service` on one of its existing resources.
+fn actions_on(call: &Call<'_>, service: &str) -> BTreeSet<&'static str> {
+    let operations = call.core.catalog.rows().iter().map(|row| &row.op);
+    operations
+        .filter(|op| op.service.name == service && op.resource != ResourceKind::Account)
+        .flat_map(|op| op.actions.iter().copied())
+        .filter(|action| action.starts_with(service) && !CREATIONS.contains(action))
+        .collect()
 }
 
 /// Returns false if the change is a new grant that cannot apply to `subject`.
