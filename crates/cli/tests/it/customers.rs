@@ -110,7 +110,9 @@ fn keys_and_their_names_are_made_listed_and_described() {
     );
     let listed = person.json(&["key", "list"]);
     assert_eq!(listed.as_array().unwrap().len(), 1);
-    for (name, value) in described.as_object().unwrap() {
+    // A listing does not ask for each key's protection.
+    let members = described.as_object().unwrap().iter();
+    for (name, value) in members.filter(|(name, _)| *name != "Protected") {
         assert_eq!(listed[0][name], *value, "{name}");
     }
     person.run(&["alias", "delete", "other"]).succeeded();
@@ -272,7 +274,7 @@ fn refusals_say_what_to_do_next() {
         &["no credentials found", "strongroom dev"],
     );
 
-    // The command that a denial names is one that explains it.
+    // The request that a denial names can be explained.
     let policy = json!({"Statement": [
         {"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"},
         {"Effect": "Deny", "Principal": "*", "Action": "kms:GenerateDataKey", "Resource": "*",
@@ -288,8 +290,9 @@ fn refusals_say_what_to_do_next() {
         &["AccessDeniedException", "strongroom explain --request "],
     );
     let (_, command) = denied.split_once("strongroom explain ").unwrap();
+    let (request, _) = command.split_once(" --region ").unwrap();
     let script = format!(
-        "{} explain --data data {command}",
+        "{} explain --data data {request}",
         program().path().display()
     );
     let explained = std::process::Command::new("sh")

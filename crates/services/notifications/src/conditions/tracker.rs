@@ -82,7 +82,7 @@ struct Open {
     #[serde(default)]
     origin: Origin,
     /// When this server began to report it, in milliseconds.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     start: Option<i64>,
     #[serde(skip)]
     beginnings: u8,

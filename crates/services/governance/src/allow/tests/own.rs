@@ -133,7 +133,11 @@ async fn a_prefix_lists_its_usable_names_only_to_its_holder() {
 async fn an_administrator_of_an_unlisted_account_is_denied_only_the_status() {
     let team = Team::new().await;
     let own = team.as_dave("DescribeOwnAccess", json!({})).await.unwrap();
-    for action in ["kms:ListKeys", "iam:ListUsers", "cloudwatch:DescribeAlarms"] {
+    for action in [
+        "kms:ListKeys",
+        "iam:ListUsers",
+        "secretsmanager:ListSecrets",
+    ] {
         check(&own["DeniedActions"].to_string(), action);
     }
     team.write_statement("Allow", "*", "*").await;
