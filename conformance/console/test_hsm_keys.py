@@ -146,6 +146,7 @@ def test_the_console_pages_through_the_keys_and_shows_the_gap(site: Site, page: 
         page.button("Export CSV").click()
     last_row = download.value.path().read_text().splitlines()[-1]
     assert "NOTE: " in last_row and note in last_row
+    expect(page.main).to_contain_text(re.compile(f"Exported events.csv..*{note}"))
 
 
 def test_the_console_sends_no_request_that_is_denied(site: Site, page: Console) -> None:

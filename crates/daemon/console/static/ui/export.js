@@ -30,7 +30,7 @@ export function csvRow(cells) {
  * Shows the progress of an export in a dialog. Closing the dialog cancels the export.
  * @param {string} name The file name.
  * @param {string} noun The plural of what `done` and `total` count.
- * @param {() => AsyncIterable<{ text: string, done: number, total?: number }>} chunks
+ * @param {() => AsyncIterable<{ text: string, done: number, total?: number, warning?: string }>} chunks
  */
 export async function exportFile(name, noun, chunks) {
   const bar = h("progress", { "aria-label": "Export progress" });
@@ -40,10 +40,12 @@ export async function exportFile(name, noun, chunks) {
   const dialog = openDialog(`Export ${name}`, () => stack(body, h("div", {}, cancel)));
   // The browser can keep blobs on disk, unlike strings.
   const parts = [];
+  const warnings = [];
   try {
-    for await (const { text, done, total } of chunks()) {
+    for await (const { text, done, total, warning } of chunks()) {
       if (!dialog.open || !dialog.isConnected) return;
       parts.push(new Blob([text]));
+      if (warning) warnings.push(warning);
       if (total) bar.value = done / total;
       fill(label, number(done), total ? ` of ${number(total)}` : "", ` ${noun}`);
     }
@@ -56,5 +58,5 @@ export async function exportFile(name, noun, chunks) {
   if (!dialog.open || !dialog.isConnected) return;
   dialog.close();
   download(name, new Blob(parts));
-  flash(`Exported ${name}.`);
+  flash([`Exported ${name}.`, ...warnings].join(" "), warnings.length > 0 ? "warning" : "success");
 }

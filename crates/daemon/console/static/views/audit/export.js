@@ -3,7 +3,7 @@
 import { csvRow, exportFile } from "../../ui/export.js";
 import { gapsOf } from "./coverage.js";
 import { hsmDetailsOf, personOf, principalOf, resourceNames } from "./events.js";
-import { eventPages, flashLimits } from "./lookup.js";
+import { eventPages } from "./lookup.js";
 
 /** @typedef {import("./lookup.js").Search} Search */
 
@@ -64,10 +64,10 @@ async function* chunks(search, format) {
     yield { text: rows.join(""), done };
     if (page.done) break;
   }
-  flashLimits(limits, "The export is incomplete.");
   for (const [kind, sentences] of Object.entries({ note: limits.notes, incomplete: limits.gaps })) {
     if (sentences.length === 0) continue;
     const text = sentences.join(" ");
-    yield { text: isCsv ? csvRow([`${kind.toUpperCase()}: ${text}`]) : `${JSON.stringify({ [kind]: text })}\n`, done };
+    const line = isCsv ? csvRow([`${kind.toUpperCase()}: ${text}`]) : `${JSON.stringify({ [kind]: text })}\n`;
+    yield { text: line, done, warning: kind === "incomplete" ? `The export is incomplete. ${text}` : text };
   }
 }

@@ -81,9 +81,8 @@ export async function findEvent(id, time) {
 /**
  * Shows the gaps and notes of a search.
  * @param {Pick<Coverage, "gaps" | "notes">} limits
- * @param {string} [lead] The sentence before the gaps.
  */
-export function flashLimits({ gaps, notes }, lead = "Events may be missing.") {
-  const sentences = gaps.length > 0 ? [lead, ...gaps, ...notes] : notes;
+export function flashLimits({ gaps, notes }) {
+  const sentences = gaps.length > 0 ? ["Events may be missing.", ...gaps, ...notes] : notes;
   if (sentences.length > 0) flash(sentences.join(" "), "warning");
 }
