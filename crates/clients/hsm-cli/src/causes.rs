@@ -234,7 +234,7 @@ fn key_cause<'a, C: Command<'a>>(code: ErrorCode) -> Option<&'static str> {
             "The key already exists in the destination cluster"
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::KeyFunctionNotPermitted) => {
-            "The key was not copied, because it belongs to kmsuser and the destination cluster is protected: copy such keys before you protect the cluster"
+            "The key was not copied, because it belongs to kmsuser and the destination cluster is protected: first run `strongroom key unprotect --cluster ID`"
         }
         (api::ImportKeyReplica::NUMBER, ErrorCode::ArgumentsBad) => {
             "The key's owner and shared users must exist in the destination cluster: see user replicate"
