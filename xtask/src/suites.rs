@@ -46,8 +46,6 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[Programs(&[ROOT_ON_DEBIAN]), Programs(FOR_SYSTEMD), SYSTEMD_IMAGE]),
     ci("secrets", "secrets", "Secrets Manager, with real databases")
         .needs(&[Programs(DATABASES), Programs(&[DIRENV]), JAVASCRIPT_SDK, COMPOSE]),
-    ci("terraform", "terraform", "OpenTofu with the AWS provider")
-        .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
     ci("console", "console", "the web console in Chromium")
         .needs(&[Programs(&[CHROMIUM]), Programs(FOR_NODES), CONSOLE_PACKAGES]),
     ci("s3", "s3", "the S3 gateway"),
@@ -69,22 +67,16 @@ pub(crate) const SUITES: &[Suite] = &[
     ci("key-stores", "key_stores", "custom key stores"),
     ci("kmip", "kmip_clients", "KMIP clients")
         .needs(&[Programs(FOR_NODES)]),
-    ci("tomcat", "java/test_java_tomcat.py", "Tomcat with the Java provider")
-        .needs(&[Programs(&[JDK, TOMCAT])]),
     ci("openssl", "openssl", "OpenSSL and nginx with pkcs11-provider")
         .needs(&[Programs(FOR_OPENSSL), PKCS11_PROVIDER]),
     ci("signing", "signing", "PKCS#11 programs with KMS keys")
         .needs(&[Programs(FOR_OPENSSL), Programs(SIGNERS), PKCS11_PROVIDER]),
-    ci("radosgw", "kmip_clients/test_radosgw.py", "Ceph's gateway through outages")
-        .needs(&[Programs(CEPH)]),
     ci("vault-clients", "vault_clients", "node-vault, the Vault provider, and Kubernetes' review of tokens")
         .needs(&[Programs(&[MICROMAMBA]), Programs(FOR_NODES), VAULT_CLIENTS, KUBE_APISERVER]),
     ci("xks", "xks", "the XKS proxy"),
     ci("encryption-sdk", "encryption_sdk", "the AWS Encryption SDK"),
     ci("helm", "helm", "the chart's lint, schema and dry runs, and trusting two clusters")
         .needs(&[Programs(&[MICROMAMBA]), HELM, KUBE_APISERVER, KUBECTL]),
-    ci("downloads", "downloads", "the files of a release, its install script and the workflows")
-        .needs(&[Programs(&[MICROMAMBA, tools::DPKG, tools::WGET, OPENSC]), HELM, ACTIONLINT]),
     ci("disks", "disks", "unlocking disks with Clevis and PKCS#11")
         .needs(&[Programs(FOR_DISKS), Programs(FOR_CRYPTENROLL)]),
     ci("policy", "policy", "a second policy evaluator")
@@ -101,6 +93,14 @@ pub(crate) const SUITES: &[Suite] = &[
         .needs(&[SYSTEMD_IMAGE, EARLIER_RELEASES]).kind(Kind::ByFile),
     prove("hardware-long", "hardware/long", "slot changes with kills, and tpm2-pkcs11")
         .needs(&[Programs(FOR_HARDWARE), Programs(FOR_TPM2_PKCS11), EARLIER_RELEASES]).kind(Kind::ByFile),
+    prove("terraform", "terraform", "OpenTofu with the AWS provider")
+        .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
+    prove("tomcat", "java/test_java_tomcat.py", "Tomcat with the Java provider")
+        .needs(&[Programs(&[JDK, TOMCAT])]),
+    prove("radosgw", "kmip_clients/test_radosgw.py", "Ceph's gateway through outages")
+        .needs(&[Programs(CEPH)]),
+    prove("downloads", "downloads", "the files of a release, its install script and the workflows")
+        .needs(&[Programs(&[MICROMAMBA, tools::DPKG, tools::WGET, OPENSC]), HELM, ACTIONLINT]),
     prove("terraform-long", "terraform/long", "every supported type of the AWS provider")
         .needs(&[Programs(FOR_OPENTOFU), OPENTOFU]),
     prove("unattended-long", "unattended/long", "kills during setup, stalls and Prometheus")

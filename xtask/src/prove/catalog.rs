@@ -31,6 +31,8 @@ pub(super) const PACKAGED: &[&str] = &[
 pub(super) const FOR_RELEASE: &[&str] = &[
     // The optimized cryptography.
     "vectors",
+    // The published files and their install script.
+    "downloads",
     // Token keys of an earlier release.
     "hardware-long/test_adopted_key_servers.py",
 ];
