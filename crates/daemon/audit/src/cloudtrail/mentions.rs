@@ -201,9 +201,12 @@ impl Event<'_> {
     fn name_in<'n>(&'n self, member: &str, text: &'n str) -> Option<Name<'n>> {
         let service = self.record.service.as_str();
         if (service, member) == ("strongroom", "resource") {
-            // Any other text is an asset, or a key whose ARN the record has. A search is no use of
-            // its name, or a second one would not warn of a misspelling.
-            return Name::of_arn(text).filter(|_| self.record.operation != "SearchEvents");
+            // A search is no use of its name, or a second one would not warn of a misspelling. Nor is
+            // the console's check of each link that it shows.
+            let operation = self.record.operation.as_str();
+            let is_question = matches!(operation, "SearchEvents" | "DescribeOwnAccess");
+            // Any other text is an asset, or a key whose ARN the record has.
+            return Name::of_arn(text).filter(|_| !is_question);
         }
         let of_path = RESOURCE_TYPES.iter().find(|declared| {
             declared.service == service && declared.path_members.contains(&member)
