@@ -17,10 +17,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         return explain::run(options);
     }
     match &options.request {
-        Some(_) if options.api.region_option().is_some() => Err(
-            "--region cannot be used with --request on the server, which searches all Regions"
-                .into(),
-        ),
+        // The advice after a denial has `--region`, but this log has the calls of every Region.
         Some(id) => options.print_call(&past_call::explain(server, id)?),
         None => options.print(&*server.ask(request::Explain(options.question()?))?),
     }

@@ -274,7 +274,7 @@ fn refusals_say_what_to_do_next() {
         &["no credentials found", "strongroom dev"],
     );
 
-    // The request that a denial names can be explained.
+    // The command that a denial names is one that explains it.
     let policy = json!({"Statement": [
         {"Effect": "Allow", "Principal": "*", "Action": "kms:*", "Resource": "*"},
         {"Effect": "Deny", "Principal": "*", "Action": "kms:GenerateDataKey", "Resource": "*",
@@ -290,9 +290,8 @@ fn refusals_say_what_to_do_next() {
         &["AccessDeniedException", "strongroom explain --request "],
     );
     let (_, command) = denied.split_once("strongroom explain ").unwrap();
-    let (request, _) = command.split_once(" --region ").unwrap();
     let script = format!(
-        "{} explain --data data {request}",
+        "{} explain --data data {command}",
         program().path().display()
     );
     let explained = std::process::Command::new("sh")
