@@ -20,7 +20,7 @@ from vault_port import PROVIDERS
 
 REPOSITORY = Path(__file__).parents[2]
 FIRST_SEED, LAST_SEED = map(int, os.environ.get("STRONGROOM_ACCESS_SEEDS", "0-1").split("-"))
-SEEDS = range(FIRST_SEED, LAST_SEED + 1)
+SEEDS = [FIRST_SEED, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(FIRST_SEED + 1, LAST_SEED + 1))]
 REVOCATIONS = 25
 
 # The services that no `Use` calls, by the names of their APIs and of their crates.
@@ -70,7 +70,9 @@ class Findings:
 def actions(rows: list[Json], principal: str, resource: Resource, role: str | None = None) -> set[str]:
     """Returns the actions that rows of `access` give, as far as a real call tests them."""
     own = (row for row in rows if (row["Principal"], row["Arn"], row.get("Role")) == (principal, resource.arn, role))
-    return {action for row in own for action in row["Actions"]} & resource.actions
+    # An indirect row stands for reading a secret or parameter, which allows no call of KMS itself.
+    direct = (row for row in own if not row.get("Indirect"))
+    return {action for row in direct for action in row["Actions"]} & resource.actions
 
 
 def check_access(findings: Findings, real: dict[tuple[str, str], list[Use]], roles: dict[str, set[str]]) -> None:
