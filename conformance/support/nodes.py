@@ -121,6 +121,11 @@ class Node(Operator):
         assert done.returncode == status, f"{summary}\n{done.stdout}{self.log()[-3000:]}"
         return done.stdout + done.stderr
 
+    def audit_events(self) -> list[dict[str, Any]]:
+        """Returns the events of `audit list`, without its notes."""
+        lines = self.command("audit", "list", "--json").splitlines()
+        return [json.loads(line) for line in lines if line.startswith("{")]
+
     def spawn(self, *options: str) -> None:
         """Starts the server without waiting for it."""
         with (self.folder / "server.log").open("ab") as log:

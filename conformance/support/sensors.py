@@ -1,6 +1,5 @@
 """Ordinary files that stand in for a mainboard's tamper sensors."""
 
-import json
 import pathlib
 
 from nodes import Node
@@ -19,6 +18,4 @@ def add_sensor(node: Node, *others: str, destroy_slots: bool = False) -> pathlib
 
 def audited(node: Node, name: str) -> list[dict[str, str]]:
     """The details of each audit event with this name."""
-    lines = node.command("audit", "list", "--json")
-    events = [json.loads(line) for line in lines.splitlines() if line.startswith("{")]
-    return [event["serviceEventDetails"] for event in events if event["eventName"] == name]
+    return [event["serviceEventDetails"] for event in node.audit_events() if event["eventName"] == name]

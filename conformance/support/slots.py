@@ -132,8 +132,7 @@ class Server:
 
     def events(self) -> list[Json]:
         """The audit records about slots."""
-        events = map(json.loads, self.node.command("audit", "list", "--json").splitlines())
-        return [event for event in events if "Slot" in event["eventName"]]
+        return [event for event in self.node.audit_events() if "Slot" in event["eventName"]]
 
     def ask(self, command: str, **members: object) -> Json:
         """Sends one request to the admin socket."""

@@ -1,6 +1,5 @@
 """Opens the data that `stored_services` wrote, and checks that it still works."""
 
-import json
 import pathlib
 import subprocess
 import time
@@ -196,7 +195,7 @@ def check_audit_log(node: Node, known: Json) -> None:
     node.stop()
     (node.folder / "checkpoint").write_text(known["audit_checkpoint"])
     node.command("audit", "verify", "--checkpoint", "checkpoint")
-    events = [json.loads(line) for line in node.command("audit", "list", "--json").splitlines()]
+    events = node.audit_events()
     old, new = events[: known["audit_events"]], events[known["audit_events"] :]
     assert {"CreateSecret", "RevokeCertificate", "PutMetricAlarm"} <= {event["eventName"] for event in old}
     assert "Decrypt" in {event["eventName"] for event in new}

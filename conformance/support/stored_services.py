@@ -367,7 +367,7 @@ def pack(name: str, writer: Writer, resources: Json, *more_files: str) -> None:
         "credentials": writer.api.credentials,
         **resources,
         "audit_checkpoint": node.command("audit", "checkpoint"),
-        "audit_events": len(node.command("audit", "list", "--json").splitlines()),
+        "audit_events": len(node.audit_events()),
         "calls": writer.calls,
         "listings": writer.listings,
     }
