@@ -11,6 +11,8 @@ from console_page import Console
 from console_server import TOPIC, Account
 from playwright.sync_api import expect
 
+pytestmark = pytest.mark.long
+
 
 def test_an_alarm_from_the_form_notifies_a_webhook(console: Console, example: Example, webhook: alarms.Webhook) -> None:
     console.sign_in(example.root, "alarms?create")
@@ -34,7 +36,6 @@ def test_an_alarm_from_the_form_notifies_a_webhook(console: Console, example: Ex
     assert (alarm["AlarmActions"], alarm["TreatMissingData"]) == ([TOPIC], "notBreaching")
 
 
-@pytest.mark.long
 def test_editing_an_alarm_keeps_its_other_settings(console: Console, account: Account) -> None:
     cloudwatch = account.client("cloudwatch")
     settings = {"Statistic": None, "ExtendedStatistic": "p99.9", "Unit": "Milliseconds", "Period": 120}
@@ -106,7 +107,6 @@ def test_a_dashboard_is_created_edited_and_deleted(console: Console, account: Ac
     assert cloudwatch.list_dashboards()["DashboardEntries"] == []
 
 
-@pytest.mark.long
 def test_a_bar_widget_shows_no_zero_for_missing_data(console: Console, account: Account) -> None:
     settings = {"region": "us-east-1", "view": "bar", "metrics": [["Shop", "Absent"]]}
     body = json.dumps({"widgets": [{"type": "metric", "properties": settings}]})

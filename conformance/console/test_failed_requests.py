@@ -9,6 +9,8 @@ from console_server import Account
 from console_views import VIEWS
 from playwright.sync_api import Browser, expect
 
+pytestmark = pytest.mark.long
+
 TYPICAL = {"secrets", "report"}
 # These calls only add an alias, a key's state or suggestions, or decide what is offered.
 OPTIONAL = {
