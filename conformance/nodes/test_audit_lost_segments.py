@@ -25,6 +25,10 @@ def test_the_copies_fill_the_log_of_a_running_node(folder: pathlib.Path, harm: C
         history = History(holder)
         history.encrypt(node, 20)
         history.check_trail(holder)
+        # A file that is not yet noted as delivered is sent again after the loss. The next file shows that it is.
+        history.encrypt(node, 1)
+        history.check_trail(holder)
+        history.requests.pop()
         old = wait_for_copy(node, holder)
         harm(node.data / "audit")
         accept_gap(holder)
