@@ -9,8 +9,6 @@ from console_page import check_accessible_in_light_and_dark_and_narrow as check_
 from console_server import Account, allow, deny, policy
 from playwright.sync_api import Locator, expect
 
-pytestmark = pytest.mark.long
-
 TABLE = "Who has access"
 REPLICA_REGION = "eu-west-1"
 # More than the first response covers.

@@ -11,8 +11,6 @@ from console_server import Account, Json, allow, deny, policy
 from cryptography.hazmat.primitives import serialization
 from playwright.sync_api import expect
 
-pytestmark = pytest.mark.long
-
 SIGNING: Json = {"KeySpec": "ECC_NIST_P256", "KeyUsage": "SIGN_VERIFY"}
 
 
@@ -21,6 +19,7 @@ def delete_user(account: Account, user: Json) -> None:
     account.iam.delete_user(UserName=user["UserName"])
 
 
+@pytest.mark.long
 def test_download_a_public_key_and_move_its_alias_with_the_keyboard(console: Console, account: Account) -> None:
     old, new = account.key("release", **SIGNING), account.key("next", **SIGNING)
     account.key("symmetric")
@@ -76,6 +75,7 @@ def test_a_replica_starts_with_the_primary_s_policy_and_tags(console: Console, a
     assert json.loads(kms.get_key_policy(KeyId=key)["Policy"])["Statement"][0]["Sid"] == "Custom"
 
 
+@pytest.mark.long
 def test_with_too_few_permissions_the_missing_one_is_named(console: Console, account: Account) -> None:
     key = account.key("backups", MultiRegion=True)
     console.sign_in(account.user("alice", allow("kms:Describe*", "kms:Get*", "kms:List*")), f"keys/{key}?tab=aliases")
@@ -88,6 +88,7 @@ def test_with_too_few_permissions_the_missing_one_is_named(console: Console, acc
     expect(console.field("Replica Region")).to_have_value("eu-west-1")
 
 
+@pytest.mark.long
 def test_search_by_description_reads_beyond_the_first_page(console: Console, account: Account) -> None:
     for number in range(23):
         account.key(f"app-{number:02}", Description="Customer invoices" if number in (1, 22) else "Other")

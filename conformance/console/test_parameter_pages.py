@@ -8,8 +8,6 @@ from console_server import Account, allow, deny
 from parameter_clients import history, put, tag_list, tags_of, value
 from playwright.sync_api import expect
 
-pytestmark = pytest.mark.long
-
 LIST = "Secrets and parameters"
 SEARCH = "Search by name, description or tag=value"
 
@@ -18,6 +16,7 @@ def check_names(console: Console, *names: str) -> None:
     expect(console.rows(LIST).locator("td:first-child a")).to_have_text(list(names))
 
 
+@pytest.mark.long
 def test_secrets_and_parameters_share_folders_and_search(console: Console, account: Account) -> None:
     ssm, secrets = account.client("ssm"), account.client("secretsmanager")
     for name in ["shop/db", "/shop/db", "aws/token", "a+b//c"]:
@@ -48,6 +47,7 @@ def test_secrets_and_parameters_share_folders_and_search(console: Console, accou
         assert console.alert.count() == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("denied", "shown"), [("ssm:DescribeParameters", "secret"), ("secretsmanager:ListSecrets", "parameter")]
 )
@@ -138,6 +138,7 @@ def test_versions_labels_key_tags_and_deletion(console: Console, account: Accoun
     expect(console.main).to_contain_text("No secrets or parameters")
 
 
+@pytest.mark.long
 def test_a_key_the_report_and_the_events_lead_to_a_parameter(console: Console, account: Account) -> None:
     ssm, key = account.client("ssm"), account.key("orders")
     put(ssm, "/shop/own", KeyId=key)
@@ -176,6 +177,7 @@ def test_a_value_keeps_its_key_after_another_writer_has_dropped_it(
     assert [each["Value"] for each in history(ssm, "token") if each.get("KeyId") == key] == ["first", "mine", "first"]
 
 
+@pytest.mark.long
 def test_a_large_folder_appears_once_and_hides_nothing(console: Console, account: Account) -> None:
     ssm = account.client("ssm")
     for name in [*(f"/large/{number}" for number in range(520)), "/small/last"]:

@@ -14,8 +14,6 @@ from playwright.sync_api import Browser, expect
 from rotation_runner import Response, replacing_value, webhook
 from secret_clients import value
 
-pytestmark = pytest.mark.long
-
 PASSWORD = f'back\\slash "quoted"\n{MARKUP}'
 
 
@@ -151,6 +149,7 @@ def test_roll_back_delete_and_restore(console: Console, account: Account) -> Non
     assert value(secrets, "database") == "first"
 
 
+@pytest.mark.long
 def test_with_too_few_permissions_the_missing_one_is_named(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     first = secrets.create_secret(Name="database", SecretString="first")["VersionId"]
@@ -184,6 +183,7 @@ def test_with_too_few_permissions_the_missing_one_is_named(console: Console, acc
     assert value(secrets, "database") == "{SSHA}unread"
 
 
+@pytest.mark.long
 def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None:
     lambda_arn = f"arn:aws:lambda:us-east-1:{console_server.DEVELOPMENT_ACCOUNT}:function:rotate"
     with (
@@ -236,6 +236,7 @@ def test_rotation_and_its_last_failure(browser: Browser, tmp_path: Path) -> None
         expect(console.alert).to_contain_text("Someone else has changed this secret")
 
 
+@pytest.mark.long
 def test_tags_are_added_and_removed(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     secrets.create_secret(Name="database", Tags=[{"Key": "old", "Value": "shop"}])
