@@ -227,7 +227,6 @@ impl Hsm {
             .map(Arc::new)
             .partition(|object| object.is_session_object());
         if let Some(object) = token_objects.first() {
-            // A new key could take the label by which the key store finds one of its own.
             context.check_reservation(&pending, Some(object.owner))?;
             self.budget.check_for_object()?;
             if context.state.records().object_count() + token_objects.len() > OBJECTS_MAX {
