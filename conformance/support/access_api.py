@@ -12,6 +12,7 @@ from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
 
 _OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+_THROTTLED_CALLS_MAX = 5
 
 
 class AccessApi:
@@ -42,13 +43,6 @@ class AccessApi:
         return self._call("ListIssuedCertificates", request)
 
     def list_key_dependents(self, key: str) -> dict[str, Any]:
-        """Like the product's clients, it repeats a call that exceeds the account's searches per second."""
-        try:
-            return self._call("ListKeyDependents", {"KeyId": key})
-        except ClientError as error:
-            if error.response["Error"]["Code"] != "ThrottlingException":
-                raise
-        time.sleep(1)
         return self._call("ListKeyDependents", {"KeyId": key})
 
     def search_events(self, **request: object) -> dict[str, Any]:
@@ -82,6 +76,17 @@ class AccessApi:
         return list(self._call("DescribeClusterStatus", {})["Nodes"])
 
     def _call(self, operation: str, request: dict[str, object]) -> dict[str, Any]:
+        """Like the product's clients, it waits and repeats a call that exceeds the account's searches per second."""
+        for _ in range(_THROTTLED_CALLS_MAX):
+            try:
+                return self._send(operation, request)
+            except ClientError as error:
+                if error.response["Error"]["Code"] != "ThrottlingException":
+                    raise
+            time.sleep(1)
+        return self._send(operation, request)
+
+    def _send(self, operation: str, request: dict[str, object]) -> dict[str, Any]:
         headers = {"Content-Type": "application/x-amz-json-1.1", "X-Amz-Target": f"Strongroom.{operation}"}
         body = json.dumps(request).encode()
         signed = AWSRequest("POST", self.endpoint, headers, body)
