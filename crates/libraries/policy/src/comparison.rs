@@ -10,6 +10,7 @@ use crate::document::Effect;
 /// The conditions on which a request depends, because their keys are undetermined.
 pub struct OpenConditions {
     has_boundary: bool,
+    has_guardrail: bool,
     allows: Vec<Term>,
     denies: Vec<Term>,
 }
@@ -35,9 +36,17 @@ pub fn allows_more(before: &Case<'_>, after: &Case<'_>) -> bool {
 impl OpenConditions {
     /// Returns the conditions of `case`, which must be allowed for some values of their keys.
     pub fn of(case: &Case<'_>) -> Self {
+        let mut allows = terms(case, Effect::Allow);
+        let is_of_guardrail = |term: &Term| term.policy_type == PolicyType::Guardrail;
+        // A guardrail that allows the request without conditions limits it only by its denials.
+        let is_unconditional = |term: &Term| is_of_guardrail(term) && term.clauses.is_empty();
+        if case.guardrails.len() == 1 && allows.iter().any(is_unconditional) {
+            allows.retain(|term| !is_of_guardrail(term));
+        }
         Self {
             has_boundary: case.boundary.is_some(),
-            allows: terms(case, Effect::Allow),
+            has_guardrail: allows.iter().any(is_of_guardrail),
+            allows,
             denies: terms(case, Effect::Deny),
         }
     }
@@ -45,7 +54,8 @@ impl OpenConditions {
     /// Returns false only if `other` allows every request that these conditions allow.
     pub fn allow_more_than(&self, other: &Self) -> bool {
         let is_new = |new: &Term| {
-            let is_first_limit = new.policy_type == PolicyType::Boundary && !other.has_boundary;
+            let is_first_limit = new.policy_type == PolicyType::Boundary && !other.has_boundary
+                || new.policy_type == PolicyType::Guardrail && !other.has_guardrail;
             !is_first_limit
                 && !other.allows.iter().any(|old| {
                     old.policy_type == new.policy_type && old.word >= new.word && old.includes(new)
@@ -53,6 +63,7 @@ impl OpenConditions {
         };
         let is_lifted = |old: &Term| !self.denies.iter().any(|new| new.includes(old));
         other.has_boundary && !self.has_boundary
+            || other.has_guardrail && !self.has_guardrail
             || self.allows.iter().any(is_new)
             || other.denies.iter().any(is_lifted)
     }

@@ -96,6 +96,29 @@ fn every_change_that_allows_another_request_is_found_and_no_repetition() {
 }
 
 #[test]
+fn only_the_conditions_of_a_guardrail_make_a_difference() {
+    let allowing = |keys: &[&str]| {
+        let mut statement = json!({"Effect": "Allow", "Action": "*", "Resource": "*"});
+        for key in keys {
+            statement["Condition"]["Bool"][*key] = "true".into();
+        }
+        let text = json!({"Statement": [statement]}).to_string();
+        CompiledPolicy::new(&Policy::parse(&text, Grammar::Identity).unwrap())
+    };
+    for (keys, is_limit) in [(&KEYS[..0], false), (&KEYS[1..], true)] {
+        let guardrail = allowing(keys);
+        with_case(&allowing(&KEYS[..1]), &Unknown, |free| {
+            let guarded = Case {
+                guardrails: &[&guardrail],
+                ..*free
+            };
+            assert!(!allows_more(free, &guarded));
+            assert_eq!(allows_more(&guarded, free), is_limit);
+        });
+    }
+}
+
+#[test]
 fn a_narrower_condition_allows_nothing_more() {
     let under = |(operator, values): (&str, &[&str])| {
         let condition = json!({operator: {"aws:UserAgent": values}});
