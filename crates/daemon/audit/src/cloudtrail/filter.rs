@@ -73,6 +73,9 @@ pub struct Filter {
     /// later.
     #[cbor(n(10), default)]
     pub includes_late_events: bool,
+    /// Whether a summary has the assumptions of roles in all Regions, instead of the uses in one.
+    #[cbor(n(11), default)]
+    pub lists_assumptions: bool,
 }
 
 /// A class of outcomes.

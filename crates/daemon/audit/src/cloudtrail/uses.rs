@@ -4,7 +4,7 @@ use minicbor::{Decode, Encode};
 use strongroom_aws::ssm::BATCH_MEMBER;
 
 use super::{Event, is_denial};
-use crate::record::Outcome;
+use crate::record::{IdentityKind, Outcome};
 use crate::synonyms::texts;
 
 /// Operations that can need a permission on a key or secret which their record does not name. Their
@@ -14,6 +14,9 @@ const WITHOUT_RESOURCE: [(&str, &str); 3] = [
     ("secretsmanager", "BatchGetSecretValue"),
     ("secretsmanager", "GetRandomPassword"),
 ];
+
+/// The operations that begin a session of a role.
+pub const ASSUMING_OPERATIONS: [&str; 2] = ["AssumeRole", "AssumeRoleWithWebIdentity"];
 
 /// An authorized call on a resource, apart from its time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -118,6 +121,30 @@ impl Event<'_> {
                 })
             })
             .collect()
+    }
+
+    /// Returns the assumption of a role as a use of that role. For a caller with a token,
+    /// `principal_id` is the token's subject, and `principal` is `PROVIDER:AUDIENCE:SUBJECT`.
+    pub fn assumption(&self) -> Option<Use> {
+        let (record, mut resources) = (self.record, self.resources());
+        let (_, role) = resources.find(|(_, resource)| resource.arn.contains(":role/"))?;
+        let (principal_id, principal) = match self.identity() {
+            Some(caller) if caller.kind == IdentityKind::WebIdentityUser => {
+                (caller.principal_id.as_str(), caller.arn.as_str())
+            }
+            _ => self.holder(),
+        };
+        let is_assumption = ASSUMING_OPERATIONS.contains(&record.operation.as_str());
+        is_assumption.then(|| Use {
+            principal_id: principal_id.to_owned(),
+            principal: principal.to_owned(),
+            action: format!("sts:{}", record.operation),
+            resource: role.arn.clone(),
+            through: None,
+            person: None,
+            service: None,
+            key_naming: None,
+        })
     }
 
     fn key_naming(&self, operation: &str) -> Option<KeyNaming> {

@@ -22,7 +22,10 @@ impl Query {
                 Some(filter) => filter.is_in_period(event, &period),
                 None => period.contains(&event.time()),
             }
-            && (stands_in(event, &self.region) || self.resolves_identity(event) || self.notes_regions())
+            && (stands_in(event, &self.region)
+                || self.resolves_identity(event)
+                || self.notes_regions()
+                || self.lists_assumptions())
             && self
                 .attribute
                 .as_ref()
@@ -34,6 +37,11 @@ impl Query {
     fn notes_regions(&self) -> bool {
         let filter = self.filter.as_ref();
         filter.is_some_and(|filter| filter.is_summary && filter.principal.is_some())
+    }
+
+    pub(super) fn lists_assumptions(&self) -> bool {
+        let filter = self.filter.as_ref();
+        filter.is_some_and(|filter| filter.lists_assumptions)
     }
 
     /// Users and sessions have the same names in all Regions.

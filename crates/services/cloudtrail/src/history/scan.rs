@@ -395,7 +395,7 @@ impl Scan<'_> {
                 return true;
             };
             if let Some(uses) = uses {
-                return uses.add(&event, &query.region);
+                return uses.add(&event, query);
             }
             let rank = Rank {
                 time: event.time().into(),

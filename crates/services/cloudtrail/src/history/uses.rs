@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 use strongroom_audit::cloudtrail::{Event, Use};
-use strongroom_base::id::Region;
 use strongroom_core::storage::records::Millis;
 
+use super::Query;
 use super::matching::region_of;
 
 /// A page ends once the names in its uses have this size.
@@ -35,18 +35,22 @@ pub struct Uses {
 }
 
 impl Uses {
-    /// Adds the uses of `event`, or only its Region if that is not `region`. Returns false if the
-    /// page is full.
-    pub(super) fn add(&mut self, event: &Event<'_>, region: &Region) -> bool {
+    /// Adds the uses of `event`, or only its Region if that is not the Region of `query`. Returns
+    /// false if the page is full.
+    pub(super) fn add(&mut self, event: &Event<'_>, query: &Query) -> bool {
         if self.name_bytes >= NAME_BYTES_MAX || self.events >= EVENTS_MAX {
             return false;
         }
         self.events += 1;
-        if region_of(event) != region.as_str() {
+        let uses = if query.lists_assumptions() {
+            Vec::from_iter(event.assumption())
+        } else if region_of(event) == query.region.as_str() {
+            event.uses()
+        } else {
             self.regions.insert(region_of(event).to_owned());
             return true;
-        }
-        for used in event.uses() {
+        };
+        for used in uses {
             self.insert(used, event.time().into());
         }
         true
