@@ -24,8 +24,9 @@ pub struct Trust {
     has_strangers: bool,
 }
 
-#[derive(Default)]
-struct Trusts(HashMap<EntityName, Arc<Trust>>);
+/// The index of one account.
+#[derive(Clone, Default)]
+pub struct Trusts(HashMap<EntityName, Arc<Trust>>);
 
 /// Returns the trust of every role of `account`.
 pub async fn all(account: Account<'_>) -> Result<Vec<Arc<Trust>>, Failure> {

@@ -4,13 +4,15 @@
 //! A *snapshot* hides the commits that follow its opening. A stored [`Transition`] takes it further
 //! back, or forward again.
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
-use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard, Weak};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard, Weak};
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 use strongroom_store::{Change, Entry, Expect, Name, Table, Transaction};
 
+use super::views::View;
 use super::{Changes, Repository, replication};
 use crate::failure::Failure;
 use crate::storage::overlay::{Layer, Overlay, Rows};
@@ -21,6 +23,8 @@ use crate::threads::sharded::locked;
 pub(crate) struct Snapshot {
     tables: Vec<Table>,
     rows: RwLock<Rows>,
+    /// The notes of the commits that it hides or has shown, which name the records in `rows`.
+    notes: Mutex<BTreeSet<Vec<u8>>>,
 }
 
 /// The rows that one commit replaces in some tables.
@@ -71,8 +75,11 @@ impl Repository {
     /// They hide only the commits of this node, so it must lead for as long as they are read.
     pub(crate) async fn snapshots(&self, tables: &[Table]) -> [(Self, Arc<Snapshot>); 2] {
         let snapshots = [(); 2].map(|()| {
-            let (tables, rows) = (tables.to_vec(), RwLock::default());
-            Arc::new(Snapshot { tables, rows })
+            Arc::new(Snapshot {
+                tables: tables.to_vec(),
+                rows: RwLock::default(),
+                notes: Mutex::default(),
+            })
         });
         {
             let mut open = locked(&self.snapshots);
@@ -125,6 +132,7 @@ impl Repository {
     pub(super) fn preserve_for_snapshots(&self, changes: &Changes) {
         let open = Vec::from_iter(locked(&self.snapshots).iter().filter_map(Weak::upgrade));
         for snapshot in open {
+            locked(&snapshot.notes).insert(replication::note(&changes.touched));
             let mut rows = snapshot.rows_mut();
             for (name, ..) in changes.writes() {
                 // A snapshot must not fail a commit. It shows the new row if the former is
@@ -169,7 +177,24 @@ impl Snapshot {
             };
             self.rows_mut().insert(write.key, entry);
         }
+        locked(&self.notes).insert(transition.note.to_vec());
         records.forget_noted(&transition.note);
+        Ok(())
+    }
+
+    /// Derives a view of `records`, the repository that reads this snapshot, from that of the
+    /// `server`. Its first use then reads only the records that differ, instead of all.
+    pub(crate) async fn derive_view<V: View + Clone>(
+        &self,
+        records: &Repository,
+        server: &Repository,
+        scope: &V::Scope,
+    ) -> Result<(), Failure> {
+        if records.copy_view::<V>(server, scope).await? {
+            for note in locked(&self.notes).iter() {
+                records.forget_noted(note);
+            }
+        }
         Ok(())
     }
 

@@ -114,6 +114,24 @@ impl Repository {
         views.current(self, scope).await
     }
 
+    /// Starts the view of `scope` as a copy of that of `original`, unless it exists. Returns whether
+    /// it has made a copy, in which case the caller must note the records that differ.
+    pub(super) async fn copy_view<V: View + Clone>(
+        &self,
+        original: &Self,
+        scope: &V::Scope,
+    ) -> Result<bool, Failure> {
+        let slot = self.views.of_type::<V>().slot(scope);
+        let mut view = slot.view.lock().await;
+        if view.is_some() {
+            return Ok(false);
+        }
+        let current = original.view::<V>(scope).await?;
+        *view = Some(slot.measure(|| V::clone(&current)));
+        *locked(&slot.changed) = Some(HashSet::new());
+        Ok(true)
+    }
+
     /// Calls `trim` to free memory in each view of the selected scopes that is not being read.
     pub fn trim_views<V: View>(
         &self,
