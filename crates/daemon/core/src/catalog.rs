@@ -11,7 +11,7 @@ use strongroom_store::Table;
 use crate::access::needs::Needs;
 use crate::dependents;
 use crate::failure::Failure;
-use crate::harm::{Declaration, Events, VERDICTS};
+use crate::harm::{Declaration, Events};
 use crate::held_work::HeldWork;
 use crate::operation::{Op, Service};
 use crate::protection::guard::Guard;
@@ -308,10 +308,7 @@ impl Catalog {
             let rows = definition.rows();
             let rows = rows.map(|row| (row.op.name, row.harms.unwrap_or_default()));
             for (operation, declarations) in rows.chain(definition.events.iter().copied()) {
-                let events = declarations.iter().flat_map(|one| match one.is_judged {
-                    true => VERDICTS.as_slice(),
-                    false => std::slice::from_ref(one),
-                });
+                let events = declarations.iter().flat_map(Declaration::events);
                 all.extend(events.map(|declaration| Declared {
                     service: definition.service.name,
                     operation,
@@ -320,6 +317,16 @@ impl Catalog {
             }
         }
         all
+    }
+
+    /// Returns the declarations of the audit records with this signing name and operation.
+    pub(crate) fn harms(&self, service: &str, operation: &str) -> Option<&'static [Declaration]> {
+        let definition = self.definition(service)?;
+        let mut events = definition.events.iter();
+        match events.find(|(name, _)| *name == operation) {
+            Some(&(_, declarations)) => Some(declarations),
+            None => self.find(definition.service, operation)?.harms,
+        }
     }
 
     /// Returns every table of the store.

@@ -31,15 +31,17 @@ pub const VALUE_READ: Declaration = Declaration::without_harm("value_read", |_| 
 
 /// The events of an operation that is [judged](Declaration::judged) by its outcome. A change can do
 /// both harms, and a webhook receives one event for it, so each also describes the other.
-pub(crate) static VERDICTS: [Declaration; 2] = [
+static VERDICTS: [Declaration; 2] = [
     Declaration::named(exposure::OPENED, Harm::Reachable, |subject| {
         let verdict = subject.verdict?;
-        Description::of_verdict(verdict, verdict.opening.as_ref(), verdict.loss.as_ref())
+        let findings = [&verdict.opening, &verdict.loss];
+        Description::of_verdict(verdict, findings).filter(|_| verdict.opening.is_some())
     })
     .after_commit(),
     Declaration::new(Harm::Unusable, |subject| {
         let verdict = subject.verdict?;
-        Description::of_verdict(verdict, verdict.loss.as_ref(), verdict.opening.as_ref())
+        let findings = [&verdict.loss, &verdict.opening];
+        Description::of_verdict(verdict, findings).filter(|_| verdict.loss.is_some())
     })
     .after_commit(),
 ];
@@ -79,6 +81,8 @@ pub struct Declaration {
     pub search: Option<Search>,
     /// Whether it depends on a judgement that follows the commit.
     pub is_judged: bool,
+    /// Whether it is an event even if that judgement finds nothing.
+    is_certain: bool,
     includes_failures: bool,
     describe: Describe,
 }
@@ -129,6 +133,7 @@ impl Declaration {
             urgency: Urgency::Immediate,
             search: None,
             is_judged: false,
+            is_certain: false,
             includes_failures: false,
             describe,
         }
@@ -147,6 +152,13 @@ impl Declaration {
     /// [`Description::undoing`], or `None` if this call cannot have such an effect.
     pub const fn judged(reversal: Describe) -> Self {
         Self::new(Harm::Reachable, reversal).after_commit()
+    }
+
+    /// Makes the event wait until its change has been [judged](Self::judged), so that one message
+    /// has both its own sentence and the findings.
+    pub const fn with_outcome(mut self) -> Self {
+        self.is_certain = true;
+        self.after_commit()
     }
 
     /// Makes the declaration apply to failed calls too.
@@ -175,7 +187,16 @@ impl Declaration {
     /// Describes this event for the audit record in `subject`. Returns `None` if the call has not
     /// caused the event.
     pub fn describe(&self, subject: &Subject<'_>) -> Option<Description> {
+        if let Some(verdict) = subject.verdict.filter(|_| self.is_certain) {
+            return Description::of_verdict(verdict, [&verdict.opening, &verdict.loss]);
+        }
         (self.includes_failures || subject.is_success()).then(|| (self.describe)(subject))?
+    }
+
+    /// Returns the events that a webhook can receive for it, in the order of their precedence.
+    pub(crate) fn events(&'static self) -> impl Iterator<Item = &'static Self> {
+        let verdicts = VERDICTS.iter().filter(move |_| self.is_judged);
+        verdicts.chain((!self.is_judged || self.is_certain).then_some(self))
     }
 }
 

@@ -89,18 +89,29 @@ const PROVIDER_REMOVED: Declaration = Declaration::new(Unusable, |subject| {
     let description = Description::new("An identity provider was removed. Its logins fail.", None);
     Some(description.naming(subject.detail("issuer")))
 });
+// A guardrail also limits services that the judgement does not cover, so each change is reported.
 const GUARDRAIL_REMOVED: Declaration = Declaration::new(Reachable, |_| {
     Some(Description::new(
         "The guardrail of the account was removed.",
         None,
     ))
-});
-const GUARDRAIL_SET: Declaration = Declaration::new(Unusable, |_| {
+})
+.with_outcome();
+const GUARDRAIL_SET: Declaration = Declaration::new(Unusable, new_guardrail).with_outcome();
+
+/// Only a first guardrail has an undo, because the members of an account may not read a former one.
+fn new_guardrail(subject: &Subject<'_>) -> Option<Description> {
+    let account = subject.record.account;
+    let is_first = subject.core.is_some_and(|core| {
+        let former = core.records.account(&account);
+        former.is_ok_and(|former| former.is_none_or(|former| former.record.guardrail.is_none()))
+    });
+    let remove = Command::strongroom("account guardrail remove").option("account", account);
     Some(Description::new(
         "The account has a new guardrail, which can deny calls that worked.",
-        None,
+        is_first.then(|| remove.to_string()),
     ))
-});
+}
 
 /// Gives the summary the names that the person typed.
 fn team_change(subject: &Subject<'_>) -> Option<Description> {

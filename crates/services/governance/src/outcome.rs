@@ -4,7 +4,9 @@
 //! INVARIANT: a change stops waiting in the commit that stores its events, so a crash or a change of
 //! leader neither loses nor repeats them.
 
+mod assumptions;
 mod comparison;
+mod entrance;
 mod losses;
 mod openings;
 mod routes;
@@ -18,10 +20,11 @@ use std::time::Duration;
 use strongroom_audit::Record;
 use strongroom_core::failure::{Failure, Unreadable, log_failure};
 use strongroom_core::harm::pending::{PENDING_CHANGES, PendingChange, Replay};
-use strongroom_core::harm::reach::{Budget, Unchecked};
+use strongroom_core::harm::reach::{Budget, DECISIONS_MAX, Unchecked};
 use strongroom_core::runner::{Next, Routine, unless_closed};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::unsealed::{Core, Verdict};
+use strongroom_service_iam::harms::trusts::Trusts;
 
 use comparison::{Comparison, root_call};
 use losses::Losses;
@@ -40,15 +43,32 @@ const DELETIONS_PER_COMMIT: usize = 128;
 /// The most resources of one verdict that a subscription can select it by.
 const RESOURCES_MAX: usize = 256;
 
+const LIMITS: Limits = Limits {
+    decisions: DECISIONS_MAX,
+    records: 100_000,
+    backlog_bytes: 64 << 20,
+};
+
 const OPENING_QUESTION: &str = "Whether the change opens a key, secret or parameter to an outsider";
 const LOSS_QUESTION: &str = "Whether the change takes access from a recent caller";
 
 #[derive(Default)]
 pub(crate) struct Judge;
 
+/// A change that exceeds one of these is reported as unchecked.
+#[derive(Clone, Copy)]
+struct Limits {
+    /// The decisions of each of the two searches.
+    decisions: usize,
+    /// The records of one type that a search lists.
+    records: usize,
+    /// The size of all waiting changes.
+    backlog_bytes: usize,
+}
+
 impl Routine for Judge {
     async fn round(&mut self, core: Arc<Core>) -> Next {
-        let Some(judged) = unless_closed(&core, judge_backlog(&core)).await else {
+        let Some(judged) = unless_closed(&core, judge_backlog(&core, LIMITS)).await else {
             return Next::Stop;
         };
         core.record_job(JOB, judged.as_ref().err());
@@ -63,7 +83,7 @@ impl Routine for Judge {
     }
 }
 
-async fn judge_backlog(core: &Core) -> Result<(), Failure> {
+async fn judge_backlog(core: &Core, limits: Limits) -> Result<(), Failure> {
     let (Some(_lead), records) = (core.lead(), &core.records) else {
         return Ok(());
     };
@@ -71,7 +91,7 @@ async fn judge_backlog(core: &Core) -> Result<(), Failure> {
     if first.records.is_empty() {
         return Ok(());
     }
-    let (replay, backlog) = Replay::open(core).await?;
+    let (replay, backlog) = Replay::open(core, limits.backlog_bytes).await?;
     let (mut changes, mut deletions) = (Changes::default(), 0);
     let mut times = BTreeMap::new();
     for stored in &backlog.changes {
@@ -87,7 +107,7 @@ async fn judge_backlog(core: &Core) -> Result<(), Failure> {
             (Some(watcher), Ok(record)) => {
                 let states = replay.begin(change)?;
                 let verdict = match backlog.is_complete {
-                    true => judge(core, states, change, &record).await,
+                    true => judge(core, (&replay, states), change, &record, limits).await,
                     false => Ok(unchecked(change, "too many changes were waiting")),
                 };
                 replay.finish(change)?;
@@ -117,20 +137,24 @@ async fn judge_backlog(core: &Core) -> Result<(), Failure> {
 /// Compares the server `before` and `after` `change`, whose audit record is `record`.
 async fn judge(
     core: &Core,
-    [before, after]: [&Core; 2],
+    (replay, [before, after]): (&Replay, [&Core; 2]),
     change: &PendingChange,
     record: &Record,
+    limits: Limits,
 ) -> Result<Verdict, Failure> {
     let Some(rows) = change.rows() else {
         return Ok(unchecked(change, "its records are too large or unreadable"));
     };
     let touched = Touched::of(change.owner, rows)?;
+    if touched.may_open() {
+        replay.derive_view::<Trusts>(core, &change.owner).await?;
+    }
     let before = root_call(before, change.owner, &record.region)?;
     let after = root_call(after, change.owner, &record.region)?;
-    let mut comparison = Comparison::new(&before, &after, &touched, record.time)?;
+    let mut comparison = Comparison::new(&before, &after, &touched, record.time, limits)?;
     let (mut openings, mut losses) = (Openings::default(), Losses::default());
     let opened = openings.find(&mut comparison).await;
-    comparison.budget = Budget::default();
+    comparison.budget = Budget::new(limits.decisions);
     let lost = losses.find(&mut comparison, core, record.time).await;
     let mut resources = openings.resources();
     resources.extend(losses.resources());
@@ -167,6 +191,7 @@ fn unchecked(change: &PendingChange, cause: &str) -> Verdict {
 fn no_findings(change: &PendingChange) -> Verdict {
     Verdict {
         owner: change.owner,
+        sentence: change.sentence.clone(),
         opening: None,
         loss: None,
         resources: Vec::new(),
@@ -174,3 +199,6 @@ fn no_findings(change: &PendingChange) -> Verdict {
         next_step: change.next_step.clone(),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -24,13 +24,14 @@ pub(crate) const MATERIAL_DELETED: Declaration =
 pub(crate) const DISABLED: Declaration = Declaration::named("key_disabled", Unusable, disabled_key);
 pub(crate) const STORE_CHANGED: Declaration =
     Declaration::named("key_store_changed", Unusable, changed_key_store);
-pub(crate) const ALIAS_CHANGED: Declaration = Declaration::new(Unusable, changed_alias);
+pub(crate) const ALIAS_CHANGED: Declaration =
+    Declaration::new(Unusable, changed_alias).with_outcome();
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
 pub(crate) const POLICY_JUDGED: Declaration = Declaration::judged(former_policy);
 pub(crate) const CREATION_JUDGED: Declaration = Declaration::judged(disabled_new_key);
 pub(crate) const GRANT_JUDGED: Declaration = Declaration::judged(revoked_grant);
 pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
-pub(crate) const ALIAS_JUDGED: Declaration = Declaration::judged(former_alias);
+pub(crate) const NEW_ALIAS_JUDGED: Declaration = Declaration::judged(deleted_new_alias);
 pub(crate) const GRANTED: Declaration = Declaration::routine(Reachable, |subject| {
     let grantee = subject.parameter("granteePrincipal");
     let grantee = grantee.or_else(|| subject.parameter("granteeServicePrincipal"))?;
@@ -182,14 +183,11 @@ fn retired_versions(subject: &Subject<'_>) -> Option<Description> {
     })
 }
 
-fn former_alias(subject: &Subject<'_>) -> Option<Description> {
+fn deleted_new_alias(subject: &Subject<'_>) -> Option<Description> {
     let name = ("alias-name", subject.parameter("aliasName")?);
-    match subject.operation() {
-        "CreateAlias" => Some(Description::undoing(
-            subject.aws("kms delete-alias", &[name]),
-        )),
-        _ => changed_alias(subject),
-    }
+    Some(Description::undoing(
+        subject.aws("kms delete-alias", &[name]),
+    ))
 }
 
 fn former_tags(subject: &Subject<'_>) -> Option<Description> {

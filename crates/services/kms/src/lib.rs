@@ -111,13 +111,13 @@ pub static SERVICE: Service = Service {
 table! {
     "CancelKeyDeletion" json::<deletion::CancelKeyDeletion>, OwnKey ["kms:CancelKeyDeletion"], Mutation, FirstKey, 5 => [];
     "ConnectCustomKeyStore" json::<key_stores::ConnectCustomKeyStore>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5 => [];
-    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5 => [harms::ALIAS_JUDGED, harm::ROUTINE_REACH];
+    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5 => [harms::NEW_ALIAS_JUDGED, harm::ROUTINE_REACH];
     "CreateCustomKeyStore" json::<key_stores::CreateCustomKeyStore>, Account ["kms:CreateCustomKeyStore"], Mutation, Noted, 5 => [];
     "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50 => [harms::GRANT_JUDGED, harms::GRANTED];
     "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATION_JUDGED];
     "Decapsulate" json::<agreement::Decapsulate>, Key ["kms:Decapsulate"], Cryptographic;
     "Decrypt" json::<encryption::Decrypt>, CiphertextKey ["kms:Decrypt"], Cryptographic;
-    "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15 => [harms::ALIAS_CHANGED, harms::ALIAS_JUDGED];
+    "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15 => [harms::ALIAS_CHANGED];
     "DeleteCustomKeyStore" json::<key_stores::DeleteCustomKeyStore>, Account ["kms:DeleteCustomKeyStore"], Mutation, 5 => [harm::ROUTINE_DELETION];
     "DeleteImportedKeyMaterial" json::<imports::DeleteImportedKeyMaterial>, OwnKey ["kms:DeleteImportedKeyMaterial"], Mutation, FirstKey, 15 => [harms::MATERIAL_DELETED];
     "DeriveSharedSecret" json::<agreement::DeriveSharedSecret>, Key ["kms:DeriveSharedSecret"], Cryptographic;
@@ -159,7 +159,7 @@ table! {
     "Sign" json::<signing::Sign>, Key ["kms:Sign"], Cryptographic;
     "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10 => [harms::VERSIONS_RETIRED, harms::TAGS_JUDGED, harm::ROUTINE_REACH];
     "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5 => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
-    "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5 => [harms::ALIAS_CHANGED, harms::ALIAS_JUDGED];
+    "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5 => [harms::ALIAS_CHANGED];
     "UpdateCustomKeyStore" json::<key_stores::UpdateCustomKeyStore>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5 => [harms::STORE_CHANGED];
     "UpdateKeyDescription" json::<keys::UpdateKeyDescription>, OwnKey ["kms:UpdateKeyDescription"], Mutation, 5 => [];
     "UpdatePrimaryRegion" json::<multi_region::UpdatePrimaryRegion>, TwoOwnKeys ["kms:UpdatePrimaryRegion"], Mutation, FirstKey, 5 => [];

@@ -68,10 +68,14 @@ pub(crate) async fn change_account(
     };
     change(&mut record);
     let event = server_events::of_account(&core.env, operation, &account).map_err(Failure::from)?;
-    let changes = Changes::default()
+    let audit = encoded(&event)?;
+    let mut changes = Changes::default()
         .using_reserve()
         .put_account(expect, &record)
-        .put_outbox(&event.event_id, &encoded(&event)?);
+        .put_outbox(&event.event_id, &audit);
+    if let Some(watcher) = &core.settings.audit_watcher {
+        changes = watcher.stage(core, &audit, None, changes).await;
+    }
     Ok(core.records.commit(changes).await?)
 }
 

@@ -17,6 +17,7 @@ use crate::failure::Failure;
 use crate::storage::records::{Record, Stored, records, text};
 use crate::storage::repository::Changes;
 use crate::storage::repository::snapshots::{RowChange, Side, Snapshot, Transition};
+use crate::storage::repository::views::View;
 use crate::storage::scan;
 use crate::threads::sharded::locked;
 use crate::unsealed::Core;
@@ -29,7 +30,8 @@ pub const PENDING_CHANGES: Table = Table::Service(&ServiceTable {
 });
 
 /// The tables that decide access, besides those that the services declare in their `Needs`.
-const IDENTITY_TABLES: [Table; 5] = [
+const IDENTITY_TABLES: [Table; 6] = [
+    Table::Accounts,
     Table::Entities,
     Table::Groups,
     Table::ManagedPolicies,
@@ -38,8 +40,6 @@ const IDENTITY_TABLES: [Table; 5] = [
 ];
 /// The longest parameter that is kept with a change. Names are shorter, and a policy is in the rows.
 const PARAMETER_BYTES_MAX: usize = 2048;
-/// The most bytes of waiting changes that are read at once.
-const BACKLOG_BYTES_MAX: usize = 64 << 20;
 
 /// A change that waits to be judged.
 #[derive(Encode, Decode)]
@@ -64,6 +64,9 @@ pub struct PendingChange {
     /// Absent if the rows were too large, or unreadable.
     #[n(6)]
     transition: Option<Transition>,
+    /// Describes the change itself, if it is reported whatever its outcome.
+    #[n(7)]
+    pub sentence: Option<String>,
 }
 
 records!(PendingChange);
@@ -96,11 +99,16 @@ impl PendingChange {
     /// cannot affect access.
     pub fn of(subject: &Subject<'_>) -> Option<Self> {
         let (core, record) = (subject.core?, subject.record);
-        let service = core.catalog.definition(&record.service)?.service;
-        let mut declarations = core.catalog.find(service, &record.operation)?.harms?.iter();
+        let mut declarations = core
+            .catalog
+            .harms(&record.service, &record.operation)?
+            .iter();
         let declaration = declarations.find(|declaration| declaration.is_judged)?;
         let Description {
-            undo, next_step, ..
+            sentence,
+            undo,
+            next_step,
+            ..
         } = declaration.describe(subject)?;
         let mut audit = record.clone();
         if let Some(Value::Object(members)) = &mut audit.parameters {
@@ -118,6 +126,7 @@ impl PendingChange {
             undo,
             next_step,
             transition: transition.ok(),
+            sentence: declaration.is_certain.then_some(sentence),
         };
         if change.to_bytes().len() > RECORD_BYTES_MAX {
             change.transition = None;
@@ -141,9 +150,9 @@ impl PendingChange {
 }
 
 impl Replay {
-    /// Reads the waiting changes, and goes back to the state before the oldest. This node must lead
-    /// for as long as the replay is used.
-    pub async fn open(core: &Core) -> Result<(Self, Backlog), Failure> {
+    /// Reads up to `bytes_max` of waiting changes, and goes back to the state before the oldest.
+    /// This node must lead for as long as the replay is used.
+    pub async fn open(core: &Core, bytes_max: usize) -> Result<(Self, Backlog), Failure> {
         let mut tables = tables(core);
         tables.push(PENDING_CHANGES);
         let snapshots = core.records.snapshots(&tables).await;
@@ -160,7 +169,7 @@ impl Replay {
         let take = |stored: Stored<PendingChange>| {
             bytes += stored.record.to_bytes().len();
             changes.push(stored);
-            match bytes <= BACKLOG_BYTES_MAX {
+            match bytes <= bytes_max {
                 true => ControlFlow::Continue(()),
                 false => ControlFlow::Break(()),
             }
@@ -174,7 +183,7 @@ impl Replay {
         }
         let backlog = Backlog {
             changes,
-            is_complete: bytes <= BACKLOG_BYTES_MAX,
+            is_complete: bytes <= bytes_max,
         };
         Ok((Self { before, after }, backlog))
     }
@@ -184,6 +193,19 @@ impl Replay {
         self.before.show(change, Side::Before)?;
         self.after.show(change, Side::After)?;
         Ok([&self.before.core, &self.after.core])
+    }
+
+    /// Derives a view of the state after a change from that of the running server `core`, which is
+    /// cheaper than building it.
+    pub async fn derive_view<V: View + Clone>(
+        &self,
+        core: &Core,
+        scope: &V::Scope,
+    ) -> Result<(), Failure> {
+        let (snapshot, records) = (&self.after.snapshot, &self.after.core.records);
+        snapshot
+            .derive_view::<V>(records, &core.records, scope)
+            .await
     }
 
     /// Makes `change`, which was passed to [`Self::begin`], a part of both states.

@@ -28,7 +28,7 @@ pub const ANYBODY: &str = "#anybody";
 /// comparison of two names.
 const DECISION_COST: usize = 64;
 /// The most policy decisions that are made to analyze one change.
-const DECISIONS_MAX: usize = 1_000_000;
+pub const DECISIONS_MAX: usize = 1_000_000;
 /// The number of decisions after which the search yields to other calls.
 const DECISIONS_AT_ONCE: usize = 512;
 
@@ -81,8 +81,8 @@ pub struct Request<'r> {
 }
 
 /// The work that the search for one change has done.
-#[derive(Default)]
 pub struct Budget {
+    decisions_max: usize,
     spent: usize,
     paused_at: usize,
 }
@@ -91,7 +91,7 @@ pub struct Budget {
 #[derive(Debug)]
 pub enum Unchecked {
     Failed(Failure),
-    /// It would take more than [`DECISIONS_MAX`].
+    /// It would exceed its [`Budget`], or list too many records.
     TooLarge,
 }
 
@@ -354,10 +354,18 @@ impl Context for Keys<'_> {
 }
 
 impl Budget {
+    pub fn new(decisions_max: usize) -> Self {
+        Self {
+            decisions_max,
+            spent: 0,
+            paused_at: 0,
+        }
+    }
+
     /// Charges for `decisions` and one cheap step, and periodically yields to other calls.
     pub async fn spend(&mut self, decisions: usize) -> Result<(), Unchecked> {
         self.spent += 1 + decisions * DECISION_COST;
-        if self.spent > DECISIONS_MAX * DECISION_COST {
+        if self.spent > self.decisions_max * DECISION_COST {
             return Err(Unchecked::TooLarge);
         }
         if self.spent - self.paused_at > DECISIONS_AT_ONCE * DECISION_COST {

@@ -175,17 +175,17 @@ impl Description {
         Self::new("", undo)
     }
 
-    /// Describes a verdict by its `main` finding and any `other` one.
-    pub(super) fn of_verdict(
-        verdict: &Verdict,
-        main: Option<&String>,
-        other: Option<&String>,
-    ) -> Option<Self> {
-        let description = Self {
+    /// Describes a judged change by its own sentence and its `findings`, unless it has none of them.
+    pub(super) fn of_verdict(verdict: &Verdict, findings: [&Option<String>; 2]) -> Option<Self> {
+        let sentences = verdict
+            .sentence
+            .iter()
+            .chain(findings.into_iter().flatten());
+        let sentences = Vec::from_iter(sentences.map(String::as_str));
+        (!sentences.is_empty()).then(|| Self {
             next_step: verdict.next_step.clone(),
-            ..Self::new(main?, verdict.undo.clone())
-        };
-        Some(description.and(other.map(|sentence| Self::new(sentence, None))))
+            ..Self::new(sentences.join(" "), verdict.undo.clone())
+        })
     }
 
     /// Returns a description that only names the operation.

@@ -38,6 +38,8 @@ pub trait AuditWatcher: Send + Sync {
 pub struct Verdict {
     /// That account. No other may see the verdict.
     pub owner: AccountId,
+    /// Describes the change itself, if it is reported whatever its outcome.
+    pub sentence: Option<String>,
     /// Describes the outsiders who have gained access, or why that could not be checked.
     pub opening: Option<String>,
     /// Describes the recent callers who have lost access, or why that could not be checked.

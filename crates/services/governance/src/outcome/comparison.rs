@@ -1,5 +1,6 @@
 //! Asks the [`Evaluator`] the same question before and after a change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strongroom_aws::json::Json;
@@ -9,20 +10,22 @@ use strongroom_base::id::{AccountId, Region};
 use strongroom_core::access::needs::{KeyNeed, key_with_arn};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
-use strongroom_core::harm::reach::{Budget, Unchecked};
+use strongroom_core::harm::reach::{Account, Budget, Unchecked};
 use strongroom_core::identity::{Caller, Identity};
 use strongroom_core::operation::Input;
 use strongroom_core::request::nested;
 use strongroom_core::storage::key::KeyName;
-use strongroom_core::storage::records::{KeyRecord, Record};
+use strongroom_core::storage::records::{KeyRecord, Record, RoleRecord, UserRecord};
 use strongroom_core::storage::scan;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::OpenConditions;
+use strongroom_service_iam::harms::trusts::{self, Trust};
 use strongroom_service_secretsmanager::records::secrets::SecretRecord;
 use strongroom_service_ssm::queries::PARAMETERS;
 use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::{Cursor, Table};
 
+use super::Limits;
 use super::touched::Touched;
 use crate::SERVICE;
 use crate::access::directory::Directory;
@@ -37,8 +40,6 @@ use crate::search_keys::first_alias;
 
 /// The cost of reading a principal or a resource with its policies, in decisions.
 pub(super) const READ_COST: usize = 8;
-/// The most records of one type that a judgement lists.
-const LISTED_MAX: usize = 100_000;
 const READ_SECRET: &str = "secretsmanager:GetSecretValue";
 const WRITE_SECRET: &str = "secretsmanager:PutSecretValue";
 
@@ -48,6 +49,7 @@ pub(super) struct Comparison<'c> {
     pub after: Evaluator<'c>,
     pub touched: &'c Touched,
     pub budget: Budget,
+    records_max: usize,
     everything: Option<Arc<[String]>>,
     affected: Option<Arc<[String]>>,
 }
@@ -116,6 +118,7 @@ impl<'c> Comparison<'c> {
         after: &'c Call<'c>,
         touched: &'c Touched,
         time: UnixMillis,
+        limits: Limits,
     ) -> Result<Self, Failure> {
         let [_, end] = from_now(after);
         let evaluator = |call: &'c Call<'c>| {
@@ -126,7 +129,8 @@ impl<'c> Comparison<'c> {
             before: evaluator(before)?,
             after: evaluator(after)?,
             touched,
-            budget: Budget::default(),
+            budget: Budget::new(limits.decisions),
+            records_max: limits.records,
             everything: None,
             affected: None,
         })
@@ -154,15 +158,61 @@ impl<'c> Comparison<'c> {
         if let Some(known) = &self.everything {
             return Ok(Arc::clone(known));
         }
-        let call = self.after.call;
         let secret = |secret: SecretRecord| Some(secret.arn());
         let parameter = |parameter: ParameterRecord| Some(parameter.name.arn());
         // An AWS managed key serves only the resources of its service.
         let key = |key: KeyRecord| key.managed_for.is_none().then(|| KeyName::of(&key).arn());
-        let mut all = list(call, Table::Secrets, secret).await?;
-        all.extend(list(call, PARAMETERS, parameter).await?);
-        all.extend(list(call, Table::Keys, key).await?);
+        let mut all = self.list(Table::Secrets, secret).await?;
+        all.extend(self.list(PARAMETERS, parameter).await?);
+        all.extend(self.list(Table::Keys, key).await?);
         Ok(Arc::clone(self.everything.insert(all.into())))
+    }
+
+    /// Returns the ARNs of the account's secrets that have a resource policy.
+    pub(super) async fn shared_secrets(&self) -> Result<Vec<String>, Unchecked> {
+        let shared = |secret: SecretRecord| secret.policy.is_some().then(|| secret.arn());
+        self.list(Table::Secrets, shared).await
+    }
+
+    /// Returns whom each role of the account trusts after the change.
+    pub(super) async fn trusts(&self) -> Result<Vec<Arc<Trust>>, Failure> {
+        let call = self.after.call;
+        let account = Account {
+            records: &call.core.records,
+            id: call.caller.account,
+            partition: call.region.partition(),
+            uncommitted: None,
+        };
+        trusts::all(account).await
+    }
+
+    /// Returns the unique IDs of the account's root, users and roles.
+    pub(super) async fn member_ids(&self) -> Result<BTreeSet<String>, Unchecked> {
+        let mut ids = BTreeSet::from([self.after.call.caller.account.to_string()]);
+        let user = |user: UserRecord| Some(user.entity.id);
+        let role = |role: RoleRecord| Some(role.entity.id);
+        ids.extend(self.list(Table::Users, user).await?);
+        ids.extend(self.list(Table::Roles, role).await?);
+        Ok(ids)
+    }
+
+    /// Returns what `keep` makes of the account's records in `table` after the change.
+    pub(super) async fn list<R: Record>(
+        &self,
+        table: Table,
+        keep: impl Fn(R) -> Option<String> + Sync,
+    ) -> Result<Vec<String>, Unchecked> {
+        let call = self.after.call;
+        let leading = [call.caller.account.as_str().as_bytes()];
+        let read = |after: Option<&Cursor>, limit| {
+            let listed = call.core.records.list::<R>(table, &leading, after, limit)?;
+            Ok(listed.map(&keep))
+        };
+        let listed = scan::page(None, self.records_max, read).await?;
+        match listed.next {
+            None => Ok(listed.records.into_iter().flatten().collect()),
+            Some(_) => Err(Unchecked::TooLarge),
+        }
     }
 
     /// Returns the ARNs of the touched resources, and of the secrets whose key is a moved alias.
@@ -176,7 +226,7 @@ impl<'c> Comparison<'c> {
                 let key = secret.kms_key_id.as_deref()?;
                 key.ends_with(alias.as_str()).then(|| secret.arn())
             };
-            all.extend(list(self.after.call, Table::Secrets, follows).await?);
+            all.extend(self.list(Table::Secrets, follows).await?);
         }
         Ok(Arc::clone(self.affected.insert(all.into())))
     }
@@ -429,30 +479,6 @@ pub(super) fn member(call: &Call<'_>, id: &str) -> Result<Option<Subject>, Failu
         subject.tags = Some(role.record.tags.clone());
     }
     Ok(Some(subject))
-}
-
-/// Returns what `keep` makes of the records of the caller's account in `table`.
-pub(super) async fn list<R: Record>(
-    call: &Call<'_>,
-    table: Table,
-    keep: impl Fn(R) -> Option<String> + Sync,
-) -> Result<Vec<String>, Unchecked> {
-    let leading = [call.caller.account.as_str().as_bytes()];
-    let read = |after: Option<&Cursor>, limit| {
-        let listed = call.core.records.list::<R>(table, &leading, after, limit)?;
-        Ok(listed.map(&keep))
-    };
-    let listed = scan::page(None, LISTED_MAX, read).await?;
-    match listed.next {
-        None => Ok(listed.records.into_iter().flatten().collect()),
-        Some(_) => Err(Unchecked::TooLarge),
-    }
-}
-
-/// Returns the ARNs of the secrets of the caller's account that have a resource policy.
-pub(super) async fn shared_secrets(call: &Call<'_>) -> Result<Vec<String>, Unchecked> {
-    let shared = |secret: SecretRecord| secret.policy.is_some().then(|| secret.arn());
-    list(call, Table::Secrets, shared).await
 }
 
 /// Names a key, secret, parameter or role in a message to the account of `call`.

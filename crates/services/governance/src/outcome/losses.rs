@@ -1,5 +1,5 @@
 //! Finds the recent callers who lose access by a change that does not name them: a change of a
-//! resource, of a group or of a managed policy.
+//! resource, of a group, of a managed policy, of a guardrail or of a role that they assume.
 //!
 //! The audit log says who has called. If it cannot be searched completely, everybody who had access
 //! counts as a possible caller.
@@ -20,12 +20,12 @@ use strongroom_core::storage::records::{GroupRecord, RoleRecord, UserRecord};
 use strongroom_core::storage::repository::EntityName;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::{Grammar, Policy};
-use strongroom_service_cloudtrail::search::recent_uses;
+use strongroom_service_cloudtrail::search::{RecentUses, recent_uses};
 use strongroom_store::Table;
 
+use super::assumptions;
 use super::comparison::{
-    Both, Comparison, Direction, Extent, list, resource_label, root_call, shared_secrets,
-    subject_label,
+    Both, Comparison, Direction, Extent, resource_label, root_call, subject_label,
 };
 use super::touched::holds_any;
 use crate::access::routes::route_values;
@@ -38,9 +38,12 @@ const RECENT_DAYS: i64 = 7;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// Up to this number of principals, the log is searched for each. Otherwise it is read whole.
 const SEARCHES_MAX: usize = 16;
+/// Stands for the guardrail of an account that has none.
+const NO_GUARDRAIL: &str =
+    r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
 
 /// The lost actions, by the extent of the loss, the ARN of the resource and the label of the caller.
-type Found = BTreeMap<(Extent, String), BTreeMap<String, BTreeSet<&'static str>>>;
+pub(super) type Found = BTreeMap<(Extent, String), BTreeMap<String, BTreeSet<&'static str>>>;
 
 #[derive(Default)]
 pub(super) struct Losses {
@@ -58,24 +61,30 @@ impl Losses {
         core: &Core,
         time: UnixMillis,
     ) -> Result<(), Unchecked> {
-        let own = comparison.after.call.caller.account;
-        let holders = holders(comparison).await?;
+        let (call, holders) = (comparison.after.call, holders(comparison).await?);
         let start = UnixMillis(time.0.saturating_sub(RECENT_DAYS * DAY_MILLIS));
+        let log = (core, call.caller.account, start);
+        let is_concerned = |used: &Use| holders.is_empty() || holders.contains(&used.principal_id);
+        let mut is_complete = true;
+        for filter in assumptions::searches(comparison, principal_filters(&holders))? {
+            let mut found = search(log, &call.region, filter).await?;
+            found.uses.retain(is_concerned);
+            assumptions::add_recent(comparison, &found.uses, &mut self.recent).await?;
+            is_complete &= found.is_complete;
+        }
         for (region, filter) in searches(comparison, &holders).await? {
-            let call = root_call(core, own, &region)?;
-            let found = recent_uses(&call, filter, start).await;
-            let found = found.inspect_err(|failure| log_failure(failure, "", call.op.name));
-            let (mut uses, is_complete) = match found {
-                Ok(found) => (found.uses, found.is_complete),
-                Err(_) => (Vec::new(), false),
-            };
-            uses.retain(|used| holders.is_empty() || holders.contains(&used.principal_id));
-            let reads = possible_reads(comparison, &uses).await?;
-            uses.extend(reads);
-            self.add_uses(comparison, &uses).await?;
-            if !is_complete {
-                return self.add_everybody(comparison, holders).await;
+            let mut found = search(log, &region, filter).await?;
+            found.uses.retain(is_concerned);
+            let reads = possible_reads(comparison, &found.uses).await?;
+            found.uses.extend(reads);
+            self.add_uses(comparison, &found.uses).await?;
+            if !found.is_complete {
+                self.add_everybody(comparison, &holders).await?;
+                break;
             }
+        }
+        if !is_complete {
+            assumptions::add_possible(comparison, &holders, &mut self.possible).await?;
         }
         Ok(())
     }
@@ -141,11 +150,11 @@ impl Losses {
     async fn add_everybody(
         &mut self,
         comparison: &mut Comparison<'_>,
-        holders: BTreeSet<String>,
+        holders: &BTreeSet<String>,
     ) -> Result<(), Unchecked> {
-        let (call, is_of_holders) = (comparison.after.call, !holders.is_empty());
+        let is_of_holders = !holders.is_empty();
         let affected = comparison.affected().await?;
-        let mut ids = holders;
+        let mut ids = holders.clone();
         if !is_of_holders {
             for arn in &*affected {
                 let Some(resource) = comparison.resource(arn).await? else {
@@ -155,9 +164,7 @@ impl Losses {
                     self.add_possible(comparison, subject, arn).await?;
                 }
             }
-            ids.insert(call.caller.account.to_string());
-            ids.extend(list(call, Table::Users, |user: UserRecord| Some(user.entity.id)).await?);
-            ids.extend(list(call, Table::Roles, |role: RoleRecord| Some(role.entity.id)).await?);
+            ids = comparison.member_ids().await?;
         }
         for id in &ids {
             let Some(subject) = comparison.member(id).await? else {
@@ -230,7 +237,12 @@ impl Losses {
     }
 }
 
-fn add(found: &mut Found, (extent, arn): (Extent, &str), caller: &str, action: &'static str) {
+pub(super) fn add(
+    found: &mut Found,
+    (extent, arn): (Extent, &str),
+    caller: &str,
+    action: &'static str,
+) {
     let callers = found.entry((extent, arn.to_owned())).or_default();
     callers.entry(caller.to_owned()).or_default().insert(action);
 }
@@ -261,8 +273,26 @@ fn describe(call: &Call<'_>, found: &Found) -> Option<String> {
     Some(parts.join("; "))
 }
 
+/// Searches the logs of the running server for an account's uses since a time. A search that fails
+/// counts as incomplete.
+async fn search(
+    (core, account, start): (&Core, AccountId, UnixMillis),
+    region: &Region,
+    filter: Filter,
+) -> Result<RecentUses, Failure> {
+    let call = root_call(core, account, region)?;
+    let found = recent_uses(&call, filter, start).await;
+    Ok(found.unwrap_or_else(|failure| {
+        log_failure(&failure, "", call.op.name);
+        RecentUses {
+            uses: Vec::new(),
+            is_complete: false,
+        }
+    }))
+}
+
 /// Returns the account that has made the call `used`, unless it is that of `call`.
-fn foreign_account(call: &Call<'_>, used: &Use) -> Option<AccountId> {
+pub(super) fn foreign_account(call: &Call<'_>, used: &Use) -> Option<AccountId> {
     let account = used.principal_id.parse::<AccountId>().ok();
     account.filter(|account| *account != call.caller.account)
 }
@@ -284,7 +314,7 @@ async fn possible_reads(
     if decryptions.is_empty() {
         return Ok(reads);
     }
-    for secret in shared_secrets(call).await? {
+    for secret in comparison.shared_secrets().await? {
         comparison.budget.spend(decryptions.len()).await?;
         for used in &decryptions {
             reads.push(Use {
@@ -298,7 +328,7 @@ async fn possible_reads(
 
 /// Returns the subjects among `others` that can have made the call `used`, whose account may be a
 /// `foreign` one.
-fn callers_among<'o>(
+pub(super) fn callers_among<'o>(
     others: &'o [Both<Subject>],
     used: &Use,
     foreign: Option<AccountId>,
@@ -351,27 +381,37 @@ async fn searches(
     if holders.is_empty() {
         return Ok(searches);
     }
-    let principals = match holders.len() <= SEARCHES_MAX {
-        true => Vec::from_iter(holders.iter().cloned().map(Some)),
-        false => vec![None],
-    };
     let everything = comparison.everything().await?;
     let mut regions = BTreeSet::from_iter(everything.iter().filter_map(region_of));
     regions.insert(comparison.after.call.region.clone());
     for region in &regions {
-        for principal in &principals {
-            let filter = Filter {
-                principal: principal.clone(),
-                ..Filter::default()
-            };
-            searches.push((region.clone(), filter));
-        }
+        let filters = principal_filters(holders).into_iter();
+        searches.extend(filters.map(|filter| (region.clone(), filter)));
     }
     Ok(searches)
 }
 
-/// Returns the unique IDs of the users and roles whose groups or managed policies may allow less.
+/// Returns filters that together select at least the calls of the `holders`.
+fn principal_filters(holders: &BTreeSet<String>) -> Vec<Filter> {
+    let filter = |id: &String| Filter {
+        principal: Some(id.clone()),
+        ..Filter::default()
+    };
+    match holders.len() <= SEARCHES_MAX {
+        true => holders.iter().map(filter).collect(),
+        false => vec![Filter::default()],
+    }
+}
+
+/// Returns the unique IDs of the principals whose guardrail, groups or managed policies may allow
+/// less.
 async fn holders(comparison: &Comparison<'_>) -> Result<BTreeSet<String>, Unchecked> {
+    if let Some([old, new]) = &comparison.touched.guardrails {
+        let guardrail = |text: &Option<String>| parse(text.as_deref().unwrap_or(NO_GUARDRAIL));
+        if may_allow_less(&[guardrail(old)?], &[guardrail(new)?]) {
+            return comparison.member_ids().await;
+        }
+    }
     let (before, after) = (comparison.before.call, comparison.after.call);
     let (mut groups, mut policies) = (Vec::new(), Vec::new());
     for id in &comparison.touched.groups {
@@ -391,15 +431,15 @@ async fn holders(comparison: &Comparison<'_>) -> Result<BTreeSet<String>, Unchec
     if !policies.is_empty() {
         let group = |it: GroupRecord| holds_any(&it.policies, &policies).then_some(it.entity.id);
         let role = |it: RoleRecord| holds_any(&it.policies, &policies).then_some(it.entity.id);
-        groups.extend(list(after, Table::Groups, group).await?);
-        ids.extend(list(after, Table::Roles, role).await?);
+        groups.extend(comparison.list(Table::Groups, group).await?);
+        ids.extend(comparison.list(Table::Roles, role).await?);
     }
     if !groups.is_empty() || !policies.is_empty() {
         let user = |user: UserRecord| {
             let is_member = user.group_ids.iter().any(|id| groups.contains(id));
             (is_member || holds_any(&user.policies, &policies)).then_some(user.entity.id)
         };
-        ids.extend(list(after, Table::Users, user).await?);
+        ids.extend(comparison.list(Table::Users, user).await?);
     }
     Ok(ids)
 }

@@ -15,7 +15,7 @@ use strongroom_core::operation::ResourceKind;
 use strongroom_core::storage::records::GrantParty;
 use strongroom_policy::{Grammar, Listed, Policy, PolicyType, matches_pattern};
 
-use super::comparison::{Both, Comparison, Difference, Direction, resource_label, shared_secrets};
+use super::comparison::{Both, Comparison, Difference, Direction, resource_label};
 use super::routes::{self, Route, outsider_label};
 use super::touched::holds_any;
 use crate::access::subject::{Kind, Subject, label_of};
@@ -33,7 +33,7 @@ impl Openings {
     /// Keeps what it has found, even if it does not finish.
     pub(super) async fn find(&mut self, comparison: &mut Comparison<'_>) -> Result<(), Unchecked> {
         let (touched, own) = (comparison.touched, comparison.after.call.caller.account);
-        if touched.resources.is_empty() && touched.roles.is_empty() && touched.policies.is_empty() {
+        if !touched.may_open() {
             return Ok(());
         }
         // A key can have many grants, and most are for the account itself or for a service.
@@ -45,7 +45,7 @@ impl Openings {
         }
         // An outsider whom the policy of a secret admits may have lacked only its key.
         if self.resources().iter().any(|arn| arn.contains(":kms:")) {
-            for arn in shared_secrets(comparison.after.call).await? {
+            for arn in comparison.shared_secrets().await? {
                 self.add_direct(comparison, &arn).await?;
             }
         }
@@ -107,7 +107,8 @@ impl Openings {
             return Ok(());
         }
         let is_changed = touched.roles.contains(&role.record.entity.name())
-            || holds_any(&role.record.policies, &touched.policies);
+            || holds_any(&role.record.policies, &touched.policies)
+            || touched.guardrails.is_some();
         if is_changed
             || touched.grantee.is_none()
                 && comparison

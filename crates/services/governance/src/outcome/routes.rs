@@ -8,19 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, Unreadable};
-use strongroom_core::harm::reach::{Account, Unchecked};
-use strongroom_core::identity::{Role, show};
+use strongroom_core::harm::reach::Unchecked;
+use strongroom_core::identity::Role;
 use strongroom_core::storage::repository::EntityName;
-use strongroom_policy::{Grammar, Policy, Principal, public_trust};
-use strongroom_service_iam::harms::trusts::{self, Trust};
+use strongroom_service_iam::harms::trusts::Trust;
 
-use super::comparison::{Access, Comparison, READ_COST, member, subject_label};
-use crate::access::directory::{Directory, can_assume, with_assumption};
-use crate::access::key_policy::{KeyPolicy, admitted};
-use crate::access::level::{Level, from_now, open_conditions};
+use super::comparison::{Comparison, READ_COST, member, subject_label};
+use super::entrance::{Entrance, issuer_of};
+use crate::access::directory::can_assume;
 use crate::access::subject::{Kind, Subject};
-use crate::access::subjects::others;
 
 /// The beginning of the unique ID of every role.
 const ANY_ROLE: &str = "AROA";
@@ -35,27 +31,14 @@ pub(super) struct Route {
     pub known: BTreeSet<String>,
 }
 
-/// A role, with its trust policy as the evaluator needs it for other accounts.
-struct Entrance {
-    role: Arc<Role>,
-    shown: Policy,
-    policy: KeyPolicy,
-}
-
 /// Returns the routes that the change can have affected, by the unique IDs of their roles.
 pub(super) async fn find(
     comparison: &mut Comparison<'_>,
 ) -> Result<BTreeMap<String, Route>, Unchecked> {
     let (before, after) = (comparison.before.call, comparison.after.call);
     let (touched, records) = (comparison.touched, &after.core.records);
-    let account = Account {
-        records,
-        id: after.caller.account,
-        partition: after.region.partition(),
-        uncommitted: None,
-    };
     let (mut entries, mut inner) = (Vec::new(), Vec::new());
-    for trust in trusts::all(account).await? {
+    for trust in comparison.trusts().await? {
         let is_touched = touched.roles.contains(&trust.role);
         if is_touched || trust.may_admit_strangers() {
             entries.push(trust.role.clone());
@@ -64,14 +47,13 @@ pub(super) async fn find(
             inner.push(trust);
         }
     }
-    let is_about_roles = touched.resources.is_empty() && touched.policies.is_empty();
     let mut routes: BTreeMap<String, Route> = BTreeMap::new();
     for name in &entries {
         comparison.budget.spend(READ_COST).await?;
         let Some(role) = records.role(name)? else {
             continue;
         };
-        if is_about_roles && !touched.roles.contains(name) {
+        if !touched.affects_any_role() && !touched.roles.contains(name) {
             let reached = reach(comparison, after, &role, &inner).await?;
             if !reached.values().any(|name| touched.roles.contains(name)) {
                 continue;
@@ -103,36 +85,17 @@ async fn direct_route(
     role: &Arc<Role>,
 ) -> Result<Route, Unchecked> {
     let (before, after) = (comparison.before.call, comparison.after.call);
-    let own = after.caller.account;
-    let entrance = Entrance::of(after, Arc::clone(role))?;
-    let former = before.core.records.role_with_id(&role.record.entity.id)?;
-    let former = former.map(|role| Entrance::of(before, role)).transpose()?;
-    let mut classes = entrance.policy.classes.clone();
-    if let Some(former) = &former {
-        classes.refine(&former.policy.classes);
-    }
-    let mut callers = others(after, &Directory::default(), &classes).await?;
-    callers.retain(|caller| caller.account != own);
-    for principal in admitted(&entrance.shown) {
-        if let Principal::Federated(name) = principal {
-            callers.push(Subject::new(Kind::Provider, name.clone(), own));
-        }
-    }
-    comparison
-        .budget
-        .spend(2 * (READ_COST + callers.len()))
-        .await?;
-    let public = public_trust(&entrance.shown).map(|open| open.principal);
+    let entrance = Entrance::both(comparison, role).await?;
+    let mut callers = entrance.others(comparison).await?;
+    callers
+        .retain(|caller| caller.kind == Kind::Provider || caller.account != after.caller.account);
+    let (public, former) = (entrance.after.public_provider(), entrance.before.as_ref());
     let mut route = Route::default();
     for caller in &callers {
-        let access = entrance.access(after, caller)?;
-        let earlier = former.as_ref().map(|former| former.access(before, caller));
+        let access = entrance.after.access(after, caller, &|_| None)?;
+        let earlier = former.map(|former| former.access(before, caller, &|_| None));
         let is_new = access.exceeds(&earlier.transpose()?.unwrap_or_default());
-        let issuer = caller
-            .name
-            .rsplit(":oidc-provider/")
-            .next()
-            .unwrap_or_default();
+        let issuer = issuer_of(&caller.name);
         let label = match caller.kind {
             _ if !access.is_possible => continue,
             Kind::Provider if public.as_ref() == Some(&caller.name) => {
@@ -202,38 +165,5 @@ pub(super) fn outsider_label(call: &Call<'_>, subject: &Subject, is_conditional:
         Kind::Everyone if is_conditional => format!("{label} who meets its conditions"),
         Kind::Service => format!("other accounts through {label}"),
         _ => label,
-    }
-}
-
-impl Entrance {
-    fn of(call: &Call<'_>, role: Arc<Role>) -> Result<Self, Failure> {
-        let partition = call.region.partition();
-        let stored = Policy::parse_stored(&role.record.trust, Grammar::Trust);
-        let shown = show(
-            &call.core.records,
-            &stored.map_err(|_| Unreadable)?,
-            partition,
-        )?;
-        Ok(Self {
-            policy: KeyPolicy::of(&shown, partition),
-            shown,
-            role,
-        })
-    }
-
-    /// Returns the requests of `caller` that assume the role.
-    fn access(&self, call: &Call<'_>, caller: &Subject) -> Result<Access, Failure> {
-        let (role, trust, period) = (&self.role.record, &self.policy.compiled, from_now(call));
-        with_assumption(call, caller, role, trust, |case, known| {
-            let conditions = match Level::of(case, &[], period, known) {
-                Level::Never => return Access::default(),
-                Level::Conditional(_) => vec![open_conditions(case, period, known)],
-                Level::Always => Vec::new(),
-            };
-            Access {
-                is_possible: true,
-                conditions: [conditions, Vec::new()],
-            }
-        })
     }
 }

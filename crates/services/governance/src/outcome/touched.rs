@@ -7,8 +7,8 @@ use strongroom_base::id::AccountId;
 use strongroom_core::failure::Unreadable;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{
-    GrantParty, GrantRecord, GroupRecord, ManagedPolicyRecord, PoliciesRecord, PolicyReference,
-    Record, RoleRecord,
+    AccountRecord, GrantParty, GrantRecord, GroupRecord, ManagedPolicyRecord, PoliciesRecord,
+    PolicyReference, Record, RoleRecord,
 };
 use strongroom_core::storage::repository::EntityName;
 use strongroom_core::storage::repository::snapshots::{RowChange, Side};
@@ -36,10 +36,14 @@ pub(super) struct Touched {
     /// The grantee of a new grant.
     pub grantee: Option<GrantParty>,
     pub roles: Vec<EntityName>,
+    /// The unique IDs of the existing roles among them whose trust policy or tags have changed.
+    pub trusts: Vec<String>,
     /// The unique IDs of the groups with members whose policies have changed.
     pub groups: Vec<String>,
     /// The managed policies in use whose document has changed.
     pub policies: Vec<EntityName>,
+    /// The account's guardrail before and after the change, if they differ.
+    pub guardrails: Option<[Option<String>; 2]>,
 }
 
 impl Touched {
@@ -51,6 +55,16 @@ impl Touched {
             }
         }
         Ok(touched)
+    }
+
+    /// Returns whether the change can affect roles that it has not written.
+    pub(super) fn affects_any_role(&self) -> bool {
+        !self.resources.is_empty() || !self.policies.is_empty() || self.guardrails.is_some()
+    }
+
+    /// Returns false if the change cannot give an outsider anything.
+    pub(super) fn may_open(&self) -> bool {
+        self.affects_any_role() || !self.roles.is_empty()
     }
 
     fn add(&mut self, owner: AccountId, row: &RowChange) -> Result<(), Unreadable> {
@@ -78,8 +92,16 @@ impl Touched {
         if let [_, Some(grant)] = read::<GrantRecord>(row, Table::Grants)? {
             self.grantee = Some(grant.terms.grantee);
         }
-        if let [_, Some(role)] = read::<RoleRecord>(row, Table::Roles)? {
-            self.roles.push(role.entity.name());
+        if let [old, Some(new)] = read::<RoleRecord>(row, Table::Roles)? {
+            self.roles.push(new.entity.name());
+            if old.is_some_and(|old| old.trust != new.trust || old.tags != new.tags) {
+                self.trusts.push(new.entity.id);
+            }
+        }
+        let accounts = read::<AccountRecord>(row, Table::Accounts)?;
+        let [old, new] = accounts.map(|account| account?.guardrail);
+        if old != new {
+            self.guardrails = Some([old, new]);
         }
         if let [Some(old), Some(new)] = read::<GroupRecord>(row, Table::Groups)?
             && old.policies != new.policies

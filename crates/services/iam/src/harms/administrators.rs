@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use strongroom_core::failure::Failure;
-use strongroom_core::harm::reach::{ANYBODY, Account, Budget, Principal, Request, Unchecked};
+use strongroom_core::harm::reach::{
+    ANYBODY, Account, Budget, DECISIONS_MAX, Principal, Request, Unchecked,
+};
 use strongroom_core::identity::{Named, Role, iam_arn, role_arn};
 use strongroom_policy::ResourcePolicy;
 
@@ -63,7 +65,7 @@ impl<'s> Search<'s> {
     pub(super) fn new(account: Account<'s>) -> Self {
         Self {
             account,
-            budget: Budget::default(),
+            budget: Budget::new(DECISIONS_MAX),
             trusts: None,
             administering: None,
         }

@@ -193,7 +193,7 @@ impl Watcher {
             None => None,
         };
         let found = found.as_ref();
-        let events = self.select(&Subject { found, ..subject }, of_operation);
+        let events = self.select(&Subject { found, ..subject }, of_call);
         let pending = match self.awaits_verdict(&subject) {
             true => PendingChange::of(&subject),
             false => None,
@@ -359,7 +359,7 @@ impl AuditWatcher for Watcher {
         };
         let is_staged = arrival == Arrival::Committed && head.caller != IdentityKind::Internal;
         let mut events = match !is_staged && self.operations.contains(head.operation) {
-            true => self.of_record(record, of_operation),
+            true => self.of_record(record, of_call),
             false => Vec::new(),
         };
         if self.watches_root && head.caller == IdentityKind::Root && self.is_root_due(&head) {
@@ -428,10 +428,20 @@ fn of_operation<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
         .collect()
 }
 
+fn of_call<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
+    let mut candidates = of_operation(rule, record);
+    candidates.retain(|candidate| !is_judged(candidate));
+    candidates
+}
+
 fn of_verdict<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
     let mut candidates = of_operation(rule, record);
-    candidates.retain(|(_, declaration)| declaration.is_some_and(|one| one.is_judged));
+    candidates.retain(is_judged);
     candidates
+}
+
+fn is_judged((_, declaration): &Candidate<'_>) -> bool {
+    declaration.is_some_and(|declaration| declaration.is_judged)
 }
 
 fn of_root<'r>(rule: &'r Rule, _: &Record) -> Vec<Candidate<'r>> {
