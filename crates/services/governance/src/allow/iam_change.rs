@@ -55,7 +55,11 @@ impl Operation for ApplyIamChange {
         let (iam, step, effect) = (Iam::new(call)?, step(input), Effect::of(input.operation));
         let (is_dry_run, is_guarded) = (is_on(input.is_dry_run), needs_lockout_check(call, input)?);
         let _guard = match is_guarded && !is_dry_run {
-            true => Some(iam.lock().await),
+            true => {
+                // A caller whom IAM denies must not delay the changes of others.
+                iam.rehearse(&step).await?;
+                Some(iam.lock().await)
+            }
             false => None,
         };
         let change = Change::of_step(&iam, &step).await?;

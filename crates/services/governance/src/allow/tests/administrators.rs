@@ -6,6 +6,7 @@ use strongroom_core::storage::records::{SessionClaimsRecord, SessionOf, SessionR
 use strongroom_service_iam::SERVICE as IAM;
 
 use super::{Team, check};
+use crate::allow::iam::Iam;
 
 const ADMINISTRATOR: &str = "arn:aws:iam::aws:policy/AdministratorAccess";
 const DENY_ALL: &str = "arn:aws:iam::aws:policy/AWSDenyAll";
@@ -272,4 +273,14 @@ async fn the_last_administrator_keeps_the_trust_by_which_they_signed_in() {
             "{after}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_denied_change_does_not_wait_for_the_lock_of_the_account() {
+    let team = Team::new().await;
+    let other = team.bench.prepare("us-east-1", "ListKeys", &json!({}));
+    let _guard = Iam::new(&other).unwrap().lock().await;
+    let input =
+        json!({"Operation": "AttachUserPolicy", "UserName": "dave", "PolicyArn": ADMINISTRATOR});
+    assert!(!team.can("ApplyIamChange", input).await);
 }
