@@ -61,6 +61,8 @@ pub enum NotRead {
 /// The look-ups of an open service: one reads at a time.
 pub struct Lookups {
     rates: Rates,
+    /// Counted apart, so that a caller without permissions cannot use up the account's searches.
+    unauthorized_rates: Rates,
     turns: Queue,
     known: Arc<Mutex<Known>>,
 }
@@ -69,6 +71,7 @@ impl Default for Lookups {
     fn default() -> Self {
         Self {
             rates: Rates::default(),
+            unauthorized_rates: Rates::default(),
             turns: Queue::new(Resource::AuditSearches),
             known: Arc::default(),
         }
@@ -90,6 +93,11 @@ impl Lookups {
             true => Ok(()),
             false => Err(NotRead::TooMany),
         }
+    }
+
+    /// Counts a search for a caller of `account` who needs no permission, and returns whether it may go on.
+    pub(crate) fn admit_unauthorized(&self, account: &AccountId, now: Instant) -> bool {
+        self.unauthorized_rates.admit_account(account, now)
     }
 
     /// Frees the memory of the segments that were read last, unless a search has run since the last call.

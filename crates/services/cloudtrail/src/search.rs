@@ -87,6 +87,12 @@ pub fn check(input: &SearchEventsRequest) -> Result<(), Refusal> {
     })
 }
 
+/// Counts a search for a call that needs no permission, and returns whether its account's rate allows it.
+pub fn admit_unauthorized(call: &Call<'_>) -> bool {
+    let lookups = call.core.extensions.get::<Lookups>();
+    lookups.admit_unauthorized(&call.caller.account, call.core.env.clock.monotonic())
+}
+
 /// Returns one page for an authorized call. It may be empty and still have a marker.
 pub async fn page(
     call: &Call<'_>,

@@ -14,7 +14,7 @@ use strongroom_core::failure::{Failure, log_failure};
 use strongroom_core::identity::Identity;
 use strongroom_core::threads::aside::aside;
 use strongroom_core::threads::locks::LockClass;
-use strongroom_service_cloudtrail::search::{IamChange, iam_changes};
+use strongroom_service_cloudtrail::search::{IamChange, admit_unauthorized, iam_changes};
 use strongroom_service_iam::ACCESS_POLICY;
 
 use crate::allow::holder::Holder;
@@ -81,7 +81,8 @@ struct History {
     start: UnixMillis,
 }
 
-/// Returns the `wanted` permission that the caller lost last.
+/// Returns the `wanted` permission that the caller lost last. While its account asks too often, this
+/// does without the log.
 pub(super) async fn last_ended(
     call: &Call<'_>,
     wanted: Wanted<'_>,
@@ -99,22 +100,37 @@ pub(super) async fn last_ended(
     };
     // The stored policy has an expired permission until its next change, so that needs no log.
     let mut ended = own.ended_in(call, &holder.access_policy().unwrap_or_default(), None);
-    let _guard = call.core.locks.write(LOCK, &call.caller.account).await;
-    let names = std::slice::from_ref(&own.name);
-    if let Some(history) = History::read(call, names, own.start, wanted).await {
-        ended.extend(history.ended(call, &own));
-        let memberships = history.memberships(&own, &holder.group_names(call)?);
-        let names = Vec::from_iter(memberships.iter().map(|group| group.name.clone()));
-        if !names.is_empty()
-            && let Some(history) = History::read(call, &names, UnixMillis(0), wanted).await
-        {
-            for group in &memberships {
-                ended.extend(history.ended(call, group));
-            }
-        }
+    if admit_unauthorized(call) {
+        let groups = holder.group_names(call)?;
+        ended.extend(ended_in_log(call, &own, &groups, wanted).await);
     }
     ended.retain(|(permission, _)| wanted(permission));
     Ok(ended.into_iter().max_by_key(|(_, time)| *time))
+}
+
+/// Returns what the log shows that the caller has lost. It is now a member of the `groups`.
+async fn ended_in_log(
+    call: &Call<'_>,
+    own: &Tenure,
+    groups: &[String],
+    wanted: Wanted<'_>,
+) -> Vec<Ended> {
+    let _guard = call.core.locks.write(LOCK, &call.caller.account).await;
+    let names = std::slice::from_ref(&own.name);
+    let Some(history) = History::read(call, names, own.start, wanted).await else {
+        return Vec::new();
+    };
+    let mut ended = history.ended(call, own);
+    let memberships = history.memberships(own, groups);
+    let names = Vec::from_iter(memberships.iter().map(|group| group.name.clone()));
+    if !names.is_empty()
+        && let Some(history) = History::read(call, &names, UnixMillis(0), wanted).await
+    {
+        for group in &memberships {
+            ended.extend(history.ended(call, group));
+        }
+    }
+    ended
 }
 
 impl Tenure {

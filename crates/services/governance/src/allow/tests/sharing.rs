@@ -1,7 +1,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strongroom_core::audit::outbox;
 use strongroom_core::identity::Caller;
+use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_iam::ACCESS_POLICY;
 use strongroom_workbench::all_at_once;
 
@@ -888,4 +890,32 @@ async fn a_policy_without_givers_takes_later_levels_and_stays_revocable() {
     )
     .await;
     assert!(!team.reads("shop/db").await);
+}
+
+#[tokio::test]
+async fn explanations_of_denials_search_the_log_at_a_limited_rate_of_their_own() {
+    let team = Team::new().await;
+    for operation in ["AllowAccess", "RevokeAccess"] {
+        team.bench.run(Duration::from_secs(1)).await;
+        team.root(operation, super::change("secret", "shop/db"))
+            .await;
+    }
+    let dave = team.bench.user("dave");
+    let why = async || {
+        let action = "secretsmanager:GetSecretValue";
+        let input = json!({"Type": "secret", "Name": "shop/db", "Action": action});
+        let answer = team.call(&dave, "ExplainOwnDenial", input).await;
+        answer.unwrap()["Explanation"].to_string()
+    };
+    let core = &team.bench.core;
+    outbox::empty(core, &core.audit, &core.outbox)
+        .await
+        .unwrap();
+    for _ in 0..CALLS_OF_ACCOUNT_PER_SECOND_MAX {
+        check(&why().await, "ended at");
+    }
+    check(&why().await, "You have no permission for this call");
+    team.root("SearchEvents", json!({})).await;
+    team.bench.run(Duration::from_secs(1)).await;
+    check(&why().await, "ended at");
 }
