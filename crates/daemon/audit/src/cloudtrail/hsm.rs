@@ -177,10 +177,15 @@ impl Filter {
         typed.filter(|_| self.resources().all(|name| cluster_in(name) == typed))
     }
 
-    /// Returns the filter for the gaps that a search reports, unless it is for one request. Its
-    /// resource is the ID of the only cluster that matters, if there is one.
+    /// Returns the filter for the gaps that a search reports, unless it is for one request or for the
+    /// ARN of another service's resource. Its resource is the ID of the only cluster that matters, if
+    /// there is one.
     pub fn of_hsm_gaps(&self) -> Option<Self> {
-        self.request.is_none().then(|| Self {
+        // Any other name can be a label that a cluster has never logged.
+        let is_foreign = |name: &str| !matches!(Name::of(name).kind, "" | "cluster");
+        let is_unrelated =
+            self.resource.as_deref().is_some_and(is_foreign) && !self.asks_about_hsm();
+        (self.request.is_none() && !is_unrelated).then(|| Self {
             operations: vec![HSM_USE_GAP.to_owned()],
             resource: self.typed_cluster().map(str::to_owned),
             includes_late_events: true,

@@ -26,7 +26,7 @@ pub struct HsmGaps {
     period: RangeInclusive<UnixMillis>,
     seeks_denials: bool,
     asks_about_hsm: bool,
-    /// The filter for the logged gaps that concern the search, unless it is for one request.
+    /// The filter for the logged gaps that concern the search, if any can.
     of_gaps: Option<Filter>,
     reasons: BTreeSet<String>,
     notes: Vec<String>,

@@ -334,6 +334,7 @@ fn a_stall_makes_a_search_about_an_hsm_incomplete_and_gives_others_a_note() {
         (of_key("never-logged"), (0, 1)),
         (of_key("cluster-secrets"), (0, 1)),
         (of_key("alias/of-kms"), (0, 1)),
+        (of_key("arn:aws:kms:us-east-1:111122223333:key/k"), (0, 0)),
     ] {
         let run = HsmProgress {
             account: String::new(),
