@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use strongroom_aws::strongroom::{AssetType, EventTime, HeldPermission, kind_and_name};
 use strongroom_base::UnixMillis;
+use strongroom_base::id::Region;
 use strongroom_core::access::authorize::secrets::UNKNOWN_SUFFIX;
 use strongroom_core::access::authorize::{Requester, ResourceRef, Verdict};
 use strongroom_core::access::needs::Relation;
@@ -124,47 +125,60 @@ impl Asset {
 }
 
 impl Scope {
+    /// Returns the replicas of its resources.
+    pub(super) async fn replicas(&self, call: &Call<'_>) -> Result<Vec<Asset>, Failure> {
+        let mut replicas = Vec::new();
+        for asset in &self.assets {
+            aside().await;
+            for resource in asset.resource.replicas(call.core)? {
+                let name = format!("{} in {}", asset.name, resource.region(call));
+                replicas.push(Asset::new(asset.kind, name, resource));
+            }
+        }
+        Ok(replicas)
+    }
+
     /// Adds the replicas of its resources, and returns a text for each Region that the caller may not examine.
     pub(super) async fn add_replicas(
         &mut self,
         iam: &Iam<'_>,
     ) -> Result<BTreeSet<String>, Failure> {
-        let (call, mut replicas, mut omissions) = (iam.call, Vec::new(), BTreeSet::new());
+        let (call, mut omissions) = (iam.call, BTreeSet::new());
         let action = if iam.owned.is_some() {
             SHARE
         } else {
             iam.action()
         };
-        for asset in &self.assets {
+        for replica in self.replicas(call).await? {
             aside().await;
-            for resource in asset.resource.replicas(call.core)? {
-                let (region, arn) = (resource.region(call), resource.arn());
-                let requester = Requester {
-                    region,
-                    ..Requester::of_call(call)?
-                };
-                let resource_ref = match &iam.owned {
-                    Some(owned) => owned
-                        .iter()
-                        .any(|pattern| matches_pattern(pattern, arn))
-                        .then(|| ResourceRef::Own(arn, resource.tags())),
-                    None => Some(ResourceRef::Own("*", &[])),
-                };
-                if let Some(resource_ref) = resource_ref
-                    && let Verdict::Allowed = requester.decide(action, &resource_ref, &|_| {})?
-                {
-                    let name = format!("{} in {region}", asset.name);
-                    replicas.push(Asset::new(asset.kind, name, resource));
-                } else {
-                    let name = &self.name;
-                    omissions.insert(format!(
-                        "A replica of {name} was not checked: you lack {action} in {region}."
-                    ));
-                }
+            let resource = &replica.resource;
+            let (region, arn) = (resource.region(call), resource.arn());
+            let requester = Requester {
+                region,
+                ..Requester::of_call(call)?
+            };
+            let resource_ref = match &iam.owned {
+                Some(owned) => owned
+                    .iter()
+                    .any(|pattern| matches_pattern(pattern, arn))
+                    .then(|| ResourceRef::Own(arn, resource.tags())),
+                None => Some(ResourceRef::Own("*", &[])),
+            };
+            let verdict = resource_ref
+                .map(|resource_ref| requester.decide(action, &resource_ref, &|_| {}))
+                .transpose()?;
+            match verdict {
+                Some(Verdict::Allowed) => self.assets.push(replica),
+                _ => _ = omissions.insert(self.unchecked_replica(action, region)),
             }
         }
-        self.assets.extend(replicas);
         Ok(omissions)
+    }
+
+    /// Says that the caller may not examine a replica in `region`, because it lacks `missing`.
+    pub(super) fn unchecked_replica(&self, missing: &str, region: &Region) -> String {
+        let name = &self.name;
+        format!("A replica of {name} was not checked: you lack {missing} in {region}.")
     }
 
     /// Adds the resources below a prefix, if the caller may list resources or acts as an owner.

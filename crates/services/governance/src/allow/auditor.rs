@@ -3,13 +3,18 @@
 //! INVARIANT: like the report, an auditor learns who can use a resource only if it may read
 //! everything that decides that.
 
+use std::collections::BTreeSet;
+
+use strongroom_aws::json::Json;
 use strongroom_aws::strongroom::{AssetType, HolderType};
 use strongroom_core::access::authorize::{Denied, Requester, ResourceRef, Verdict};
+use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::operation::Input;
 use strongroom_core::threads::aside::aside;
 use strongroom_policy::{Denial, PolicyType};
 
-use super::assets::{self, Asset};
+use super::assets::{self, Asset, Scope};
 use super::holder;
 use super::iam::Iam;
 use crate::access::evaluator::{Evaluator, NeededKey, Sight};
@@ -30,6 +35,36 @@ pub(super) fn applies(iam: &Iam<'_>, kind: AssetType) -> Result<bool, Failure> {
         && holder::may_list(iam, HolderType::User)?
         && holder::may_list(iam, HolderType::Role)?
         && iam.may(SIMULATE, &everything)?)
+}
+
+/// Adds the replicas that the caller could review in their own Regions, and returns a note for the others.
+pub(super) async fn add_replicas(
+    call: &Call<'_>,
+    scope: &mut Scope,
+) -> Result<BTreeSet<String>, Failure> {
+    let mut omissions = BTreeSet::new();
+    for replica in scope.replicas(call).await? {
+        aside().await;
+        let there = Call::new(
+            call.core,
+            call.op,
+            call.caller.clone(),
+            replica.resource.region(call).clone(),
+            call.request_id,
+            call.source.clone(),
+            Input::Json(Json::Null),
+        );
+        let iam = Iam::new(&there)?;
+        let missing = match iam.may_call()? || applies(&iam, replica.kind)? {
+            true => missing_read(&mut Evaluator::new(&there, Sight::OfCaller)?, &replica).await?,
+            false => Some(REVIEW),
+        };
+        match missing {
+            None => scope.assets.push(replica),
+            Some(missing) => _ = omissions.insert(scope.unchecked_replica(missing, &there.region)),
+        }
+    }
+    Ok(omissions)
 }
 
 /// Removes the resources that an auditor may not review, and returns a note if there are any.

@@ -116,7 +116,10 @@ impl Operation for ListEffectiveAccess {
                 if !is_prefix_only {
                     scope = owner::find(&iam, owner.as_ref(), reference).await?;
                     scope.require_known(call, "").await?;
-                    page.notes.extend(scope.add_replicas(&iam).await?);
+                    page.notes.extend(match is_auditor {
+                        true => auditor::add_replicas(call, &mut scope).await?,
+                        false => scope.add_replicas(&iam).await?,
+                    });
                     page.notes.extend(scope.gap());
                 } else if owner.is_some() {
                     owner::find(&iam, owner.as_ref(), reference).await?;
