@@ -3,6 +3,7 @@
 use serde_json::Value;
 use strongroom_aws::shape;
 use strongroom_aws::strongroom::{AssetType, ExplainOwnDenialRequest, ExplainOwnDenialResponse};
+use strongroom_aws::text::secretsmanager::KMS_DENIED;
 use strongroom_http_client::{RequestError, Service};
 
 use super::{ATTEMPT_TIME_MIN, ApiClient, PARAMETER_STORE, SECRETS_MANAGER, connect};
@@ -33,13 +34,17 @@ pub(super) fn question(
 impl ApiClient {
     /// Returns the server's explanation of the `error` of the last call, if it has one.
     pub(super) fn explain_denial(&self, error: &RequestError) -> Option<String> {
-        let (RequestError::Refused { code, .. }, Some(question)) = (error, &self.last_question)
+        let (RequestError::Refused { code, message }, Some(question)) =
+            (error, &self.last_question)
         else {
             return None;
         };
         // KMS reports the key of another Region as missing.
         let is_missing = code == "NotFoundException";
-        if self.settings.is_aws() || !(is_missing || code.starts_with("AccessDenied")) {
+        // The other denials are rules of a service, whose messages have their own remedies.
+        let is_by_policy = code.starts_with("AccessDenied")
+            && (message.contains(" not authorized ") || message.contains(KMS_DENIED));
+        if self.settings.is_aws() || !(is_missing || is_by_policy) {
             return None;
         }
         let client = connect(&self.settings, self.client.region()).ok()?;

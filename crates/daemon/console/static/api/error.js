@@ -27,6 +27,10 @@ export const isNotFound = (error) => hasCode(error, /NotFound|^NoSuch/);
 
 // These causes have no error code of their own, so they are recognized by their message.
 
+/** The other denials are rules of a service, whose messages have their own remedies. @param {unknown} error */
+export const isDeniedByPolicy = (error) =>
+  hasMessage(error, /^AccessDenied/, / not authorized |^Access to KMS is not allowed/);
+
 /** @param {unknown} error */
 export const isSealed = (error) => hasMessage(error, /^ServiceUnavailable/, /sealed/);
 

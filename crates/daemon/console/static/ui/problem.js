@@ -5,6 +5,7 @@ import {
   ApiError,
   hasCode,
   isDenied,
+  isDeniedByPolicy,
   isNotFound,
   isOutcomeUnknown,
   isSealed,
@@ -153,7 +154,7 @@ function ownCause(error, remedy) {
   const { question, region } = error.details;
   // KMS reports the key of another Region as missing.
   const isMissing = hasCode(error, /^NotFoundException/);
-  if (!question || !(isMissing || (isDenied(error) && !needsApproval(error)))) return undefined;
+  if (!question || !(isMissing || (isDeniedByPolicy(error) && !needsApproval(error)))) return undefined;
   const element = h("div", { class: "stack", "aria-busy": "true" }, h("i", { class: "placeholder" }));
   call("strongroom:ExplainOwnDenial", question, region)
     .then(
@@ -215,10 +216,7 @@ function describe(error) {
   }
   if (isWrongMfaDevice(error)) return ["The MFA device is not yours", "Check the MFA device ARN."];
   if (isDenied(error) && needsApproval(error)) return ["Approval is needed"];
-  // The other denials are rules of a service, whose messages have their own remedies.
-  if (isDenied(error)) {
-    return ["Access denied", error.message.includes(" not authorized ") ? ASK_ADMINISTRATOR : undefined];
-  }
+  if (isDenied(error)) return ["Access denied", isDeniedByPolicy(error) ? ASK_ADMINISTRATOR : undefined];
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
   if (title) return [title, remedy];
