@@ -10,7 +10,7 @@ import pytest
 from access_api import AccessApi
 from console_page import Console
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
-from console_server import Account, Json, allow, policy
+from console_server import Account, Json, allow, deny, policy
 from deployment import eventually
 from playwright.sync_api import expect
 
@@ -61,7 +61,7 @@ def wait_until_ended(account: Account, caller: Json, kind: str = "secret", name:
     eventually(lambda: "ended at" in why(account, caller, kind, name, action))
 
 
-def run(account: Account, caller: Json, command: str, status: int = 1) -> str:
+def attempt(account: Account, caller: Json, command: str) -> subprocess.CompletedProcess[str]:
     variables = {
         "AWS_ENDPOINT_URL": account.server.endpoint,
         "AWS_ACCESS_KEY_ID": caller["AccessKeyId"],
@@ -69,7 +69,11 @@ def run(account: Account, caller: Json, command: str, status: int = 1) -> str:
         "AWS_SESSION_TOKEN": caller.get("SessionToken", ""),
     }
     words = [account.server.program, *command.split()]
-    done = subprocess.run(words, env=os.environ | variables, capture_output=True, text=True, check=False)
+    return subprocess.run(words, env=os.environ | variables, capture_output=True, text=True, check=False)
+
+
+def run(account: Account, caller: Json, command: str, status: int = 1) -> str:
+    done = attempt(account, caller, command)
     assert done.returncode == status, done
     return re.sub(TIME, "TIME", done.stderr if status else done.stdout)
 
@@ -227,6 +231,36 @@ def test_an_auditor_gets_the_rows_of_what_it_may_read(console: Console, account:
     assert "keeper" not in answer and "The list omits each key" in answer
 
 
+def test_an_auditor_gets_the_rows_of_replicas_in_the_regions_that_it_may_review(
+    console: Console, account: Account
+) -> None:
+    key = account.key("files", MultiRegion=True)
+    account.kms.replicate_key(KeyId=key, ReplicaRegion=AWAY)
+    account.user("erin", allow("kms:Decrypt"))
+    auditor = account.user("auditor")
+    account.iam.attach_user_policy(UserName="auditor", PolicyArn="arn:aws:iam::aws:policy/SecurityAudit")
+    console.sign_in(auditor, "home")
+    rows = console.rows("Who has access").filter(has_text="user/erin")
+    for region, other in ((AWAY, "us-east-1"), ("us-east-1", AWAY)):
+        console.page.goto(f"{console.url}#/{region}/keys/{key}?tab=access")
+        expect(rows).to_contain_text(["user/erin", f"On the replica in {other}"])
+    away = deny("kms:GetKeyPolicy", Condition={"StringEquals": {"aws:RequestedRegion": AWAY}})
+    account.iam.put_user_policy(UserName="auditor", PolicyName="away", PolicyDocument=policy(away))
+    console.open(f"keys/{key}?tab=access")
+    expect(rows).to_have_count(1)
+    expect(console.main).to_contain_text(f"you lack kms:GetKeyPolicy in {AWAY}")
+
+
+def test_no_policy_is_blamed_for_a_rule_of_the_service(console: Console, account: Account) -> None:
+    account.client("secretsmanager").create_secret(Name="shop/db", SecretString="x")
+    console.sign_in(account.user("erin", allow("*")), "secrets/shop%2Fdb?tab=rotation")
+    console.click("Turn on rotation")
+    console.field("Rotation function").fill(f"arn:aws:lambda:us-east-1:{account.id}:function:missing")
+    console.click("Save")
+    expect(console.alert).to_contain_text("the function must be in a [[rotation]] table")
+    expect(console.alert).not_to_contain_text("Ask an administrator")
+
+
 def test_a_deleted_secret_stays_listed_with_the_end_of_its_recovery_window(
     console: Console, account: Account, lead: AccessApi
 ) -> None:
@@ -236,6 +270,10 @@ def test_a_deleted_secret_stays_listed_with_the_end_of_its_recovery_window(
     day = end["DeletionDate"].astimezone(datetime.UTC)
     shown = f"an be restored until {day:%b} {day.day}, {day:%Y, %H:%M} UTC"
     assert lead._call("ListOwnNames", {"Type": "secret", "Prefix": "shop/*"})["Names"] == []
+    for caller in (owner, account.root):
+        listed = attempt(account, caller, "secret list shop/")
+        assert (listed.returncode, "shop/db" in listed.stdout) == (0, False)
+        assert listed.stderr.split()[-5:] == ["DELETED", "RESTORABLE", "UNTIL", "shop/db", f"{day:%Y-%m-%dT%H:%M:%SZ}"]
     console.sign_in(owner, "home")
     for view in ("home", "shared/shop%2F*?type=secret", "secrets/shop%2Fdb"):
         console.open(view)

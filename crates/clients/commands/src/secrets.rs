@@ -235,13 +235,17 @@ impl Secrets {
         Ok(sorted(found, prefix))
     }
 
-    /// As [`Self::list`], but a caller who may not list secrets gets its own names.
+    /// As [`Self::list`], with the deleted secrets. A caller who may not list secrets gets its own names.
     pub(crate) fn list_or_own(&mut self, prefix: &str) -> Result<Listing, BoxError> {
         self.0.go_to_own_region(prefix)?;
+        let mut input = below(prefix);
+        if let Some(members) = input.as_object_mut() {
+            members.insert("IncludePlannedDeletion".to_owned(), true.into());
+        }
         Ok(
             match self
                 .0
-                .list_or_own(LIST, below(prefix), TOKENS, (AssetType::Secret, prefix))?
+                .list_or_own(LIST, input, TOKENS, (AssetType::Secret, prefix))?
             {
                 Listing::All(found) => Listing::All(sorted(found, prefix)),
                 own @ Listing::Own { .. } => own,

@@ -1,13 +1,15 @@
 //! Falls back to the caller's own names if it may not list all keys, secrets or parameters.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use strongroom_aws::shape::{self, Shape};
 use strongroom_aws::strongroom::{
     AssetType, DescribeOwnAccessRequest, DescribeOwnAccessResponse, ExplainOwnDenialRequest,
-    ListOwnNamesRequest, ListOwnNamesResponse,
+    ListOwnNamesRequest, ListOwnNamesResponse, Switch,
 };
+use strongroom_aws::time::iso8601;
+use strongroom_base::UnixMillis;
 use strongroom_http_client::{RequestError, Service};
 
 use super::{ApiClient, Asked, connect, unexpected};
@@ -29,6 +31,8 @@ pub(crate) enum Listing {
 pub(crate) struct OwnName {
     pub name: String,
     pub key_arn: Option<String>,
+    /// The end of the recovery window of a deleted secret.
+    deletion_date: Option<UnixMillis>,
 }
 
 impl Listing {
@@ -51,12 +55,31 @@ impl Listing {
         self
     }
 
-    /// Returns the items, of which the caller's own have only their name, as `member`.
+    /// Returns the `Name` and the `DeletionDate` of each deleted secret. AWS does not give that date.
+    pub(crate) fn deleted(&self) -> Vec<Value> {
+        match self {
+            Self::All(items) => items
+                .iter()
+                .filter(|item| is_deleted(item))
+                .cloned()
+                .collect(),
+            Self::Own { names, .. } => names
+                .iter()
+                .filter_map(|own| {
+                    let date = iso8601(own.deletion_date?);
+                    Some(json!({ "Name": own.name, "DeletionDate": date }))
+                })
+                .collect(),
+        }
+    }
+
+    /// Returns the items except deleted secrets. The caller's own have only their name, as `member`.
     pub(crate) fn into_items(self, member: &str) -> Vec<Value> {
         match self {
-            Self::All(items) => items,
+            Self::All(items) => items.into_iter().filter(|item| !is_deleted(item)).collect(),
             Self::Own { names, .. } => names
                 .into_iter()
+                .filter(|own| own.deletion_date.is_none())
                 .map(|own| Value::from_iter([(member, own.name)]))
                 .collect(),
         }
@@ -120,15 +143,17 @@ impl ApiClient {
             return Ok(None);
         };
         let permissions = own.permissions.0.iter();
-        let held = BTreeSet::from_iter(
-            permissions.map(|held| (held.name.as_str(), held.pattern.as_str())),
-        );
+        let held = BTreeSet::from_iter(permissions.map(|held| {
+            let date = held.deletion_date.as_ref().map(|date| date.0);
+            (held.name.as_str(), held.pattern.as_str(), date)
+        }));
         let mut names = BTreeSet::new();
-        for (name, pattern) in &held {
+        for (name, pattern, deletion_date) in &held {
             match name.strip_suffix('*') {
                 None => names.extend([OwnName {
                     name: (*name).to_owned(),
                     key_arn: (kind == AssetType::Key).then(|| (*pattern).to_owned()),
+                    deletion_date: *deletion_date,
                 }]),
                 Some(_) => names.extend(self.names_below(kind, name)?),
             }
@@ -145,14 +170,19 @@ impl ApiClient {
             ListOwnNamesRequest {
                 kind,
                 prefix: prefix.into(),
-                includes_planned_deletion: None,
+                includes_planned_deletion: Some(Switch(true)),
                 marker: None,
             },
             Vec::new(),
         );
         loop {
             let page: ListOwnNamesResponse = self.call_shape("ListOwnNames", &request)?;
+            let planned = page.planned_deletions.iter().flat_map(|list| &list.0);
+            let dates = BTreeMap::from_iter(
+                planned.map(|planned| (planned.name.as_str(), planned.deletion_date.0)),
+            );
             names.extend(page.names.0.into_iter().map(|name| OwnName {
+                deletion_date: dates.get(name.as_str()).copied(),
                 name: name.into_string(),
                 key_arn: None,
             }));
@@ -174,4 +204,8 @@ impl ApiClient {
         )?;
         shape::decode(output.to_string().as_bytes()).map_err(|_| unexpected())
     }
+}
+
+fn is_deleted(item: &Value) -> bool {
+    item.get("DeletedDate").is_some_and(|date| !date.is_null())
 }

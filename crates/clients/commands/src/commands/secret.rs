@@ -63,16 +63,9 @@ enum Action {
     #[command(after_help = help::examples(&["strongroom secret change-key shop/api-key --key shop-2"]))]
     ChangeKey(change_key::Arguments),
     /// List the secrets of a Region, without their values
-    List {
-        /// List only the secrets whose names start with this text
-        #[arg(value_parser = input::identifier)]
-        prefix: Option<String>,
-        #[command(flatten)]
-        api: Api,
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
+    ///
+    /// Deleted secrets that can still be restored follow on standard error.
+    List(List),
     /// Delete a secret after a recovery window
     Delete(Delete),
     /// Restore a deleted secret during its recovery window
@@ -128,6 +121,18 @@ struct Get {
 }
 
 #[derive(clap::Args)]
+struct List {
+    /// List only the secrets whose names start with this text
+    #[arg(value_parser = input::identifier)]
+    prefix: Option<String>,
+    #[command(flatten)]
+    api: Api,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(clap::Args)]
 struct Delete {
     /// The recovery window, from 7 to 30 days
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u8).range(7..=30))]
@@ -149,22 +154,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
         Action::Versions(target) => versions::list(target),
         Action::Rollback(arguments) => versions::roll_back(arguments),
         Action::ChangeKey(arguments) => change_key::run(arguments),
-        Action::List { prefix, api, json } => {
-            let found = Secrets(api.open_secrets("")?)
-                .list_or_own(prefix.as_deref().unwrap_or_default())?;
-            let found = found.noted(AssetType::Secret).into_items("Name");
-            if *json {
-                return Ok(json::print(&found.into())?);
-            }
-            let row = |secret| {
-                ["Name", "LastChangedDate", "Description"].map(|name| shown(member(secret, name)))
-            };
-            let rows: Vec<_> = found.iter().map(row).collect();
-            Ok(output::print(&table(
-                ["NAME", "CHANGED", "DESCRIPTION"],
-                &rows,
-            ))?)
-        }
+        Action::List(arguments) => list(arguments),
         Action::Delete(arguments) => delete(arguments),
         Action::Restore(target) => {
             let restored = target
@@ -213,6 +203,30 @@ fn get(arguments: &Get) -> Result<(), BoxError> {
         transfer::write_value(&mut out, destination, &content)?;
     }
     out.finish()
+}
+
+fn list(List { prefix, api, json }: &List) -> Result<(), BoxError> {
+    let prefix = prefix.as_deref().unwrap_or_default();
+    let listing = Secrets(api.open_secrets("")?).list_or_own(prefix)?;
+    let deleted = rows(&listing.deleted(), ["Name", "DeletionDate"]);
+    let found = listing.noted(AssetType::Secret).into_items("Name");
+    if *json {
+        json::print(&found.into())?;
+    } else {
+        let found = rows(&found, ["Name", "LastChangedDate", "Description"]);
+        output::print(&table(["NAME", "CHANGED", "DESCRIPTION"], &found))?;
+    }
+    // A script reads the secrets that standard output names, and a deleted one is unreadable.
+    if !deleted.is_empty() {
+        let deleted = table(["DELETED", "RESTORABLE UNTIL"], &deleted);
+        output::note(&format!("\n{}", deleted.trim_end()));
+    }
+    Ok(())
+}
+
+fn rows<const N: usize>(secrets: &[Value], members: [&str; N]) -> Vec<[String; N]> {
+    let row = |secret| members.map(|name| shown(member(secret, name)));
+    secrets.iter().map(row).collect()
 }
 
 fn delete(Delete { days, yes, target }: &Delete) -> Result<(), BoxError> {
