@@ -75,6 +75,17 @@ def test_each_fault_is_found_and_nothing_else(aged: Account, reader: Json) -> No
     assert found["summary"]["findings"].keys() - lenient["summary"]["findings"].keys() == aging
 
 
+def test_a_preview_has_only_findings_that_the_report_has(aged: Account, reader: Json) -> None:
+    api = AccessApi(aged.server.endpoint, reader)
+    preview, whole = api.get_key_report(Preview=True), api.get_key_report()["Findings"]
+    types = {finding["Type"] for finding in preview["Findings"]}
+    assert {"rotation-overdue", "unused-key"} <= types and "NextMarker" not in preview
+    assert preview["Findings"] == [finding for finding in whole if finding["Type"] in types]
+    assert api.get_key_report(Preview=True, Limit=1)["KeysDone"] == 1
+    with pytest.raises(ClientError, match="neither Format nor Marker"):
+        api.get_key_report(Preview=True, Format="csv")
+
+
 def test_pages_of_any_size_make_the_same_report(aged: Account) -> None:
     whole, paged = report(aged, aged.root), report(aged, aged.root, Limit=1)
     assert {**whole, "report": None} == {**paged, "report": None}

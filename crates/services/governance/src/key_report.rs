@@ -67,6 +67,9 @@ impl Operation for GetKeyReport {
     async fn run(request: Authorized<'_, Self>) -> Result<GetKeyReportResponse, Failure> {
         let (call, input) = (request.call(), request.input());
         let (scope, list) = (Scope::new(call, input), list_name(call, input));
+        if input.is_preview.is_some_and(|switch| switch.0) {
+            return preview(call, input, &scope).await;
+        }
         let position = match &input.marker {
             Some(marker) => parse_marker(&list, marker.as_str())?,
             None => Position::default(),
@@ -97,7 +100,6 @@ impl Operation for GetKeyReport {
             page.end();
         }
         let (content, findings, summary) = page.into_parts();
-        let count = |count| ReportCount(i32::try_from(count).unwrap_or(i32::MAX));
         Ok(GetKeyReportResponse {
             content,
             findings,
@@ -114,6 +116,33 @@ impl Operation for GetKeyReport {
             }),
         })
     }
+}
+
+/// Returns some findings of the first keys, at a cost that does not grow with the account.
+async fn preview(
+    call: &Call<'_>,
+    input: &GetKeyReportRequest,
+    scope: &Scope,
+) -> Result<GetKeyReportResponse, Failure> {
+    if input.format.is_some() || input.marker.is_some() {
+        let message = "A Preview takes neither Format nor Marker. Omit them.";
+        return Err(refuse_with(KmsException::Validation, message));
+    }
+    let mut page = Page::new(&call.core.env, input, scope, Summary::default());
+    keys::add_preview(call, &mut page).await?;
+    let (content, findings, summary) = page.into_parts();
+    Ok(GetKeyReportResponse {
+        content,
+        findings,
+        keys_done: count(summary.keys),
+        keys_total: None,
+        summary: None,
+        next_marker: None,
+    })
+}
+
+fn count(keys: usize) -> ReportCount {
+    ReportCount(i32::try_from(keys).unwrap_or(i32::MAX))
 }
 
 /// Returns everything that a marker is tied to.

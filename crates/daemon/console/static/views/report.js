@@ -1,7 +1,7 @@
 // The key report: its findings, and its export. The server renders the files.
 
 import { call } from "../api/client.js";
-import { accumulate, onePage } from "../api/pages.js";
+import { accumulate, onePage, pages } from "../api/pages.js";
 import { session } from "../api/worker.js";
 import { resourceHref } from "../app/links.js";
 import { parameter, route } from "../app/router.js";
@@ -17,9 +17,9 @@ import { pagedTable } from "../ui/table.js";
 const FORMATS = { executive: "Executive summary (HTML)", html: "Printable page (HTML)", csv: "CSV", json: "JSON" };
 const TONES = /** @type {const} */ ({ high: "danger", medium: "warning", low: "info", unknown: "neutral" });
 const SEVERITIES = Object.keys(TONES);
-/** The first response covers few resources, so that the first rows take as long in any account. */
-const FIRST_RESOURCES = 50;
-/** A later one covers up to 1,000. After this many, the search pauses until the user continues it. */
+/** The report reads all principals and secrets before its first finding, so a preview of some keys precedes it. */
+const PREVIEW = { Preview: true, Limit: 50 };
+/** A response covers up to 1,000 resources. After this many, the search pauses until the user continues it. */
 const REQUESTS_MAX = 50;
 const collator = new Intl.Collator("en");
 
@@ -72,7 +72,7 @@ export function reportPage() {
     refresh();
     fill(
       progress,
-      searchProgress(() => accumulate(findingPages(thresholds())), update, REQUESTS_MAX),
+      searchProgress(() => knownFindings(thresholds()), update, REQUESTS_MAX),
     );
   }
 
@@ -96,19 +96,15 @@ export function reportPage() {
 }
 
 /**
+ * Yields all findings that are known after each response.
  * @param {object} thresholds
  * @returns {AsyncGenerator<ReportFinding[], ReportFinding[]>}
  */
-async function* findingPages(thresholds) {
+async function* knownFindings(thresholds) {
   const { region } = route();
-  /** @type {object} */
-  let position = { Limit: FIRST_RESOURCES };
-  for (;;) {
-    const { Findings = [], NextMarker } = await call("strongroom:GetKeyReport", { ...thresholds, ...position }, region);
-    if (!NextMarker) return Findings;
-    yield Findings;
-    position = { Marker: NextMarker };
-  }
+  const { Findings = [] } = await call("strongroom:GetKeyReport", { ...thresholds, ...PREVIEW }, region);
+  yield Findings;
+  return yield* accumulate(pages("strongroom:GetKeyReport", thresholds, (response) => response.Findings, region));
 }
 
 /**

@@ -1,6 +1,6 @@
 //! The shapes of GetKeyReport.
 
-use super::Text;
+use super::{Switch, Text};
 use crate::{enumeration, integer, list, structure, text};
 
 integer!(ReportCount);
@@ -16,6 +16,7 @@ structure! {
         format: ReportFormat = "Format";
         unused_days: ReportDays = "UnusedDays";
         rotation_days: ReportDays = "RotationDays";
+        is_preview: Switch = "Preview";
         limit: ReportPageSize = "Limit";
         marker: ReportMarker = "Marker";
     }

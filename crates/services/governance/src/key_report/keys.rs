@@ -43,7 +43,7 @@ pub(super) async fn add(
         format!("{alias} {}", key.id.as_str())
     };
     let items = listing::read(call, page, Table::Keys, after, sort_key).await?;
-    let load = |it: Stored<KeyRecord>| call.core.as_of_now(Key::new(it.record, it.version).into());
+    let load = |stored| load(call, stored);
     let items = items.into_iter();
     let items = Vec::from_iter(items.map(|it| (it.record.map(load), it.skipped, it.next)));
     let keys: Vec<_> = items.iter().filter_map(|(key, ..)| key.clone()).collect();
@@ -71,6 +71,44 @@ pub(super) async fn add(
         }
     }
     Ok(rest)
+}
+
+fn load(call: &Call<'_>, stored: Stored<KeyRecord>) -> Arc<Key> {
+    let key = Key::new(stored.record, stored.version);
+    call.core.as_of_now(key.into())
+}
+
+/// Fills `page` with the findings of the first keys that need no principals and no dependents.
+pub(super) async fn add_preview(call: &Call<'_>, page: &mut Page<'_>) -> Result<(), Failure> {
+    let items = listing::read(call, page, Table::Keys, None, |_: &KeyRecord| String::new()).await?;
+    for stored in items.into_iter().filter_map(|item| item.record) {
+        aside().await;
+        // The report itself tells a damaged or deleted key from any other failure.
+        if let Ok(Some(entry)) = read_alone(call, page.scope, &load(call, stored)).await {
+            page.add_key(&entry);
+        }
+        if page.is_full() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the name and the findings about the life cycle of `key`, if the caller may describe it.
+async fn read_alone(
+    call: &Call<'_>,
+    scope: &Scope,
+    key: &Arc<Key>,
+) -> Result<Option<KeyEntry>, Failure> {
+    let row = search_keys::entry(call, key).await?;
+    if row.metadata.is_none() || row.damaged.is_some() {
+        return Ok(None);
+    }
+    let denied = Vec::from_iter(row.denied.0.iter().map(|action| action.as_str()));
+    Ok(Some(KeyEntry {
+        findings: life_cycle::assess(call, scope, key, &row).await?,
+        ..properties(key, &row, &denied)
+    }))
 }
 
 /// Returns the entry of `key`, unless the key was deleted meanwhile.
