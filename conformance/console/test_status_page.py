@@ -240,3 +240,20 @@ def test_a_revocation_without_a_copy_is_shown_as_a_failure(browser: Browser, sit
         expect(failure).to_be_visible()
         console.open("keys")
         expect(failure).to_be_visible()
+
+
+def test_a_next_step_names_options_only_in_a_block_with_the_whole_command(console: Console) -> None:
+    script = """async (steps) => {
+      const main = document.querySelector("script[type=module]").src;
+      const { nextStep } = await import(new URL("views/monitoring/health.js", main));
+      const text = (part) => (part.matches?.(".code") ? `[${part.textContent}]` : (part.textContent ?? part));
+      return steps.map((step) => nextStep(step).map(text).join(""));
+    }"""
+    elsewhere = "the server's operator finds it in the output of [strongroom status --all]"
+    steps = {
+        "run `strongroom unseal`": "run strongroom unseal",
+        "wait, or run `strongroom audit prune --before TIME`": "wait, or run [strongroom audit prune --before TIME]",
+        "run `strongroom resume --dry-run`, and choose with --keep": elsewhere,
+        "pass `--dry-run`": elsewhere,
+    }
+    assert console.page.evaluate(script, list(steps)) == list(steps.values())

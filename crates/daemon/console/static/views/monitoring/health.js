@@ -6,12 +6,13 @@ import { resourceHref, withKeyAliases } from "../../app/links.js";
 import { may } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { link } from "../../ui/buttons.js";
-import { muted, notice, status, withCode } from "../../ui/content.js";
+import { codeBlock, muted, notice, status } from "../../ui/content.js";
 import { h } from "../../ui/dom.js";
 import { clusterConditions, readNodes } from "./cluster.js";
 
 /** DescribeHealth returns at most this many resources for each condition. */
 const RESOURCES_MAX = 100;
+const OPTION = /(^|\s)--[a-z]/;
 
 /** @type {import("../../ui/table.js").Column<HealthCondition>[]} */
 export const CONDITION_COLUMNS = [
@@ -21,7 +22,7 @@ export const CONDITION_COLUMNS = [
   ],
   ["Condition", ({ Name, Summary }) => [h("strong", {}, Summary), h("small", { class: "mono" }, Name)]],
   ["Cause", (condition) => [causeCell(condition), reporters(condition)]],
-  ["Next step", ({ NextStep }) => withCode(NextStep)],
+  ["Next step", ({ NextStep }) => nextStep(NextStep)],
 ];
 
 /** Returns the conditions of the server and of this account, without those of other accounts. */
@@ -57,6 +58,24 @@ export function omissionNotice(conditions) {
   );
   const text = `The server lists only the first ${RESOURCES_MAX} resources of ${names.join(", ")}.`;
   return names.length > 0 && notice("info", "This list may be incomplete", text);
+}
+
+/**
+ * The server words a step for a terminal. A command with options gets a block from which it can be copied. A step that
+ * discusses options can be taken only in a terminal, so the console names the command that prints it there.
+ * @param {string} text
+ * @returns {Child}
+ */
+export function nextStep(text) {
+  const parts = text.split("`");
+  const isCommand = (/** @type {number} */ index) => index % 2 === 1 && !parts[index].startsWith("-");
+  if (parts.some((part, index) => !isCommand(index) && OPTION.test(part))) {
+    return nextStep("the server's operator finds it in the output of `strongroom status --all`");
+  }
+  return parts.map((part, index) => {
+    if (OPTION.test(part)) return codeBlock("command", part);
+    return index % 2 === 1 ? h("code", {}, part) : part;
+  });
 }
 
 /** @param {HealthCondition} condition */
