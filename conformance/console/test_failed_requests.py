@@ -7,11 +7,9 @@ from console_example import Example
 from console_page import Console, opened
 from console_server import Account
 from console_views import VIEWS
+from deployment import eventually
 from playwright.sync_api import Browser, expect
 
-pytestmark = pytest.mark.long
-
-TYPICAL = {"secrets", "report"}
 # These calls only add an alias, a key's state or suggestions, or decide what is offered.
 OPTIONAL = {
     "cloudhsm:DescribeClusters",
@@ -23,15 +21,23 @@ OPTIONAL = {
     "strongroom:SearchKeys",
 }
 # Notes every operation, and every claim that there is nothing, even one that is shown only while a call is pending.
+# A call of the failing operation hangs until the page has the answers to all its other calls.
 WATCH = """() => {
   window.watch = { operations: new Set(), claims: new Set() };
-  const post = MessagePort.prototype.postMessage;
+  const [post, sent, hanging] = [MessagePort.prototype.postMessage, new Set(), []];
+  const failIfIdle = () => setTimeout(() => sent.size === 0 && hanging.splice(0).forEach((fail) => fail()));
+  const noteAnswer = ({ data }) => sent.delete(data.id) && failIfIdle();
   MessagePort.prototype.postMessage = function (message) {
     const { operation } = message.request;
     if (operation) watch.operations.add(operation);
-    if (!operation || operation !== watch.failing) return post.call(this, message);
+    if (!operation || operation !== watch.failing) {
+      sent.add(message.id);
+      this.addEventListener("message", noteAnswer);
+      return post.call(this, message);
+    }
     const error = { code: "NetworkError", message: "The server did not respond.", operation };
-    setTimeout(() => this.onmessage({ data: { id: message.id, error } }));
+    hanging.push(() => this.onmessage({ data: { id: message.id, error } }));
+    failIfIdle();
   };
   new MutationObserver(() => {
     for (const each of document.querySelectorAll("main :is(.empty > strong, .status, p, dd, td)")) {
@@ -40,6 +46,11 @@ WATCH = """() => {
   }).observe(document.body, { childList: true, subtree: true });
 }"""
 FAIL = "(failing) => { window.watch = { operations: new Set(), claims: new Set(), failing } }"
+# The test decides when the worker's deadlines pass.
+HOLD_DEADLINES = """
+self.deadlines = [];
+AbortSignal.timeout = () => deadlines[deadlines.push(new AbortController()) - 1].signal;"""
+PASS_DEADLINES = "deadlines.splice(0).forEach((each) => each.abort(new DOMException('', 'TimeoutError')))"
 FAILURES = "main :is(.notice[role=alert], .unknown)"
 
 
@@ -59,10 +70,9 @@ def visit(console: Console, address: str, failing: str | None = None) -> set[str
     return set(console.page.evaluate("[...watch.claims]"))
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name in TYPICAL else pytest.mark.long) for name in VIEWS]
-)
-def test_each_call_of_a_view_can_fail(administrator: Console, example: Example, name: str) -> None:
+@pytest.mark.long
+@pytest.mark.parametrize("name", VIEWS)
+def test_each_call_of_a_view_can_hang_and_fail(administrator: Console, example: Example, name: str) -> None:
     page, address = administrator.page, VIEWS[name].of(example)
     true_claims = visit(administrator, address)
     for operation in page.evaluate("[...watch.operations]"):
@@ -79,6 +89,32 @@ def test_each_call_of_a_view_can_fail(administrator: Console, example: Example, 
         assert failures.filter(visible=True).all_inner_texts() == [], operation
 
 
+def test_a_hanging_request_shows_progress_until_its_deadline_and_retry_works(
+    console: Console, account: Account
+) -> None:
+    key = account.key("orders")
+    account.kms.create_grant(KeyId=key, GranteePrincipal=account.user("erin")["Arn"], Operations=["Decrypt"])
+    console.sign_in(account.root, f"keys/{key}")
+    console.page.evaluate(WATCH)
+    console.run_in_worker(HOLD_DEADLINES)
+    with account.server.fault(operations=["ListGrants"], account=account.id, latency="60s"):
+        console.main.get_by_role("tab", name="Grants").click()
+        expect(console.main.locator(".paged-table[aria-busy]")).to_contain_text("Loading")
+
+        def has_failed() -> bool:
+            console.run_in_worker(PASS_DEADLINES)
+            return console.alert.count() > 0
+
+        # The worker may not have sent the request yet.
+        eventually(has_failed)
+    expect(console.alert).to_contain_text("The server did not respond")
+    console.click("Retry")
+    expect(console.rows("Grants")).to_contain_text(["erin"])
+    assert "No grants" not in console.page.evaluate("[...watch.claims]")
+    expect(console.alert).to_have_count(0)
+
+
+@pytest.mark.long
 def test_a_colleague_s_home_does_not_lose_the_shares(console: Console, account: Account) -> None:
     colleague = account.user("erin")
     account.key("shop")
@@ -92,6 +128,7 @@ def test_a_colleague_s_home_does_not_lose_the_shares(console: Console, account: 
     expect(console.rows("Shared with you")).to_contain_text(["shop"])
 
 
+@pytest.mark.long
 def test_retry_loads_a_module_that_has_failed(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     # Chromium would log a failed download, so the module arrives but imports one that cannot be resolved.
