@@ -145,6 +145,8 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
         shell.environment["WIDER_CREDENTIALS"] = "accept"
         with pytest.raises(AssertionError, match="ISSUER_1"):
             shell.run(block(PAGE, "vault-plan"))
+        with pytest.raises(AssertionError, match=r"does not trust the identity provider https://other\.example"):
+            shell.run(block(PAGE, "vault-plan"), **issuers | {"ISSUER_2": "https://other.example"})
         bao.write("auth/approle/role/admin")
         with pytest.raises(AssertionError, match="The user admin exists already"):
             shell.run(block(PAGE, "vault-plan"), **issuers)
@@ -163,6 +165,22 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
             found, expected = compare(bao, ours, name, ciphertext)
             assert expected
             assert found < expected if name in NARROWED else found == expected, name
+
+
+def test_the_script_stops_before_it_would_exceed_a_quota(bao: Client, tmp_path: Path) -> None:
+    # Each version of a signing key becomes a KMS key.
+    bao.write("transit/keys/release/rotate")
+    account = {"bound_service_account_names": "web", "bound_service_account_namespaces": "shop"}
+    for name in ("a", "b"):
+        bao.write(f"auth/approle/role/{name}")
+        bao.write(f"auth/kubernetes/role/{name}", **account)
+    with vault_port.from_setup("[quotas]\nresources = { keys = 2 }\niam = { users = 2, roles = 1 }\n") as port:
+        me = port.administrator(tmp_path / "me")
+        me.folder.mkdir()
+        with pytest.raises(AssertionError, match=r"(?s)3 keys, but its quota is 2.*3 users.* is 2.*2 roles.* is 1"):
+            shell_of(me, bao).run(block(PAGE, "vault-plan"), ISSUER_1=identity_provider.ISSUER)
+        assert me.json("secret list") == []
+        me.run("vault-plan check --users 1 --roles 1 --keys 2")
 
 
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 9))])

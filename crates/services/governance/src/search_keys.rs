@@ -20,6 +20,7 @@ use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::page_tokens;
 use strongroom_core::threads::aside::aside;
+use strongroom_core::usage::quotas;
 
 use filter::Filter;
 pub(super) use index::Aliases;
@@ -89,7 +90,9 @@ async fn search(call: &Call<'_>, input: &SearchKeysRequest) -> Result<SearchKeys
             break;
         }
     }
+    let quota = counts.and(quotas::keys(call.core.quotas().as_deref()));
     Ok(SearchKeysResponse {
+        quota: quota.map(|quota| InventoryCount(quota.try_into().unwrap_or(i32::MAX))),
         keys: InventoryKeyList(keys),
         next_marker: last.map(|position| query.order.marker(&position)),
         total: counts.map(|counts| InventoryCount(counts.total)),

@@ -1,17 +1,20 @@
 //! `strongroom vault-plan`: prints a script that moves an OpenBao or Vault here. It changes
 //! nothing in the source, and calls no Strongroom. The importers' own checks decide what can move, and
-//! the script examines the destination before its first change.
+//! the script examines the [`destination`] before its first change.
 //!
 //! INVARIANT: the script gives no role a permission that it lacks in the source. Whatever is in doubt is listed instead.
 //! If the credentials of a role have fewer limits here, the script stops until a person accepts that.
 
 mod acl;
+mod destination;
 mod engines;
 mod hcl;
 mod identities;
 mod logins;
 mod permissions;
 mod policies;
+
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde_json::Value;
@@ -20,6 +23,7 @@ use crate::shell::quoted;
 use crate::table::printable;
 use crate::vault::Client;
 use crate::{BoxError, json, output, platform};
+use destination::NewResources;
 use policies::Policies;
 
 const HEAD: &str = "\
@@ -36,10 +40,21 @@ const ALWAYS_LEFT: [&str; 2] = [
 ];
 
 #[derive(clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub struct Arguments {
+    #[command(subcommand)]
+    action: Option<Action>,
     /// Print JSON
     #[arg(long)]
     json: bool,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Check that the account has the identity providers and the quotas for a plan
+    ///
+    /// The printed script runs this before its first change.
+    Check(destination::Arguments),
 }
 
 /// The result. Its comments and remarks may have any text of the source.
@@ -48,6 +63,11 @@ struct Plan {
     /// The steps that change nothing. They come first, so that the script does not stop half-way.
     #[serde(skip)]
     checks: Vec<Step>,
+    #[serde(skip)]
+    new: NewResources,
+    /// The issuers that its roles trust, as words of the shell.
+    #[serde(skip)]
+    providers: BTreeSet<String>,
     steps: Vec<Step>,
     cannot_move: Vec<String>,
 }
@@ -60,6 +80,9 @@ struct Step {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
+    if let Some(Action::Check(arguments)) = &arguments.action {
+        return destination::run(arguments);
+    }
     platform::forbid_dumps()?;
     let (mut client, mut plan) = (Client::from_environment()?, Plan::default());
     let engines = engines::read(&mut client, &mut plan)?;
@@ -83,6 +106,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
             "Install the AWS CLI.",
         );
     }
+    plan.checks.push(Step {
+        about: "The account must have these identity providers, and room in its quotas.".to_owned(),
+        commands: vec![destination::command(&plan.new, &plan.providers)],
+    });
     plan.steps.splice(..0, plan.checks.drain(..));
     match arguments.json {
         true => Ok(json::print(&serde_json::to_value(&plan)?)?),

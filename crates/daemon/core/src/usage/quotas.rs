@@ -100,6 +100,11 @@ impl Quotas {
     }
 }
 
+/// Returns the quota of keys of one account in one Region, if there is one.
+pub fn keys(quotas: Option<&Quotas>) -> Option<u32> {
+    quotas?.resources.keys
+}
+
 /// Returns how many aliases a key may have under `quotas`.
 pub fn aliases_per_key(quotas: Option<&Quotas>) -> usize {
     let quota = quotas.and_then(|quotas| quotas.resources.aliases_per_key);

@@ -37,6 +37,7 @@ structure! {
         total: InventoryCount = "Total";
         matched: InventoryCount = "Matched";
         undetermined: InventoryCount = "Undetermined";
+        quota: InventoryCount = "Quota";
     }
 }
 

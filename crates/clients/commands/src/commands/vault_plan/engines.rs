@@ -95,6 +95,7 @@ fn read_transit(path: &str, plan: &mut Plan) -> Result<Contents, BoxError> {
                 for note in key.losses() {
                     plan.leave(&subject, note);
                 }
+                plan.new.keys += u64::from(key.kms_keys());
                 keys.push(key);
             }
             Err(error) => {

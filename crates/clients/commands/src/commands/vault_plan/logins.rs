@@ -115,6 +115,12 @@ pub(super) fn read(client: &mut Client, plan: &mut Plan) -> Result<Vec<Role>, Bo
                 }
             }
             require_free_name(kind, &name, &path, plan);
+            if kind == "user" {
+                plan.new.users += 1;
+            } else {
+                plan.new.roles += 1;
+                plan.providers.insert(provider.clone());
+            }
             roles.push(Role {
                 path,
                 possible_policies: clients.policies.clone(),
@@ -276,6 +282,12 @@ fn subject(source: &Value, issuer: &str) -> Option<String> {
             Some(format!("--kubernetes {namespace}/{name}"))
         }
         ["repo", repository, kind, name] if issuer == GITHUB => {
+            // No token of GitHub has such a subject, and `role add` refuses it.
+            let (owner, project) = repository.split_once('/')?;
+            let is_pair = [owner, project].iter().all(|part| is_plain(part, "._@-"));
+            if !is_pair || name.ends_with('/') || name.contains("/refs/") {
+                return None;
+            }
             let option = match kind {
                 "ref" if name.starts_with("refs/heads/") => "branch",
                 "ref" if name.starts_with("refs/tags/") => "tag",

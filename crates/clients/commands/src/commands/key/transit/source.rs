@@ -176,6 +176,14 @@ impl Mount {
 }
 
 impl SourceKey {
+    /// Returns the number of KMS keys that its first import creates.
+    pub(crate) fn kms_keys(&self) -> u32 {
+        match self.kind.spec == SYMMETRIC {
+            true => 1,
+            false => self.latest.saturating_sub(self.oldest) + 1,
+        }
+    }
+
     /// Fails if its import loses versions or a restriction, unless that is accepted.
     pub(super) fn check_losses(
         &self,
