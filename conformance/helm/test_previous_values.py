@@ -7,7 +7,13 @@ import pytest
 from chart import CHART, PREVIOUS_VARIANTS, VARIANTS, Object, immutable_fields, of_kind, previous_chart, render
 from previous_release import PREVIOUS_FORMAT, PREVIOUS_RELEASE, Release
 
-ADDITIONS = ("STRONGROOM_RECOVERY_SECRET_FILE", "STRONGROOM_INITIALIZED", "STRONGROOM_INSTALLATION_", "installation")
+ADDITIONS = (
+    "STRONGROOM_RECOVERY_SECRET_FILE",
+    "STRONGROOM_INITIALIZED",
+    "STRONGROOM_INSTALLATION_",
+    "STRONGROOM_URL",
+    "installation",
+)
 
 
 def without_additions(entries: list[Object]) -> list[Object]:

@@ -96,6 +96,21 @@ def test_the_ingress_routes_each_host_to_its_port(objects: list[Object]) -> None
     ] == [("kms.example.com", "/", "Prefix", "api"), ("*.example.com", "/a", "Exact", "console")]
 
 
+@pytest.mark.parametrize(
+    ("values", "url"),
+    [
+        (
+            {"fullnameOverride": "a", "namespaceOverride": "b", "service": {"ports": {"api": 443}}},
+            "https://a.b.svc:443",
+        ),
+        ({"ingress": {"enabled": True, "hosts": [{"host": "a", "port": "console"}, {"host": "b"}]}}, "https://b"),
+        ({"ingress": {"enabled": True, "hosts": [{"host": "b"}]}, "url": "https://c:1"}, "https://c:1"),
+    ],
+)
+def test_printed_commands_get_the_url_of_the_api(values: Object, url: str) -> None:
+    assert {"name": "STRONGROOM_URL", "value": url} in pod_of(render(values))["containers"][0]["env"]
+
+
 def test_a_gateway_with_its_own_certificate_mounts_no_secret_of_the_server() -> None:
     pod = pod_of(render({"s3": {"enabled": True, "tlsSecretName": "objects"}}))
     mounted = {mount["name"] for mount in pod["containers"][1]["volumeMounts"]}

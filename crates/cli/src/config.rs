@@ -148,6 +148,15 @@ pub(crate) struct Config {
 }
 
 impl Config {
+    /// Returns `url`, or else the variable that stands in for it.
+    pub(crate) fn public_url(&self) -> Result<Option<String>, BoxError> {
+        const VARIABLE: &str = "STRONGROOM_URL";
+        let given = cluster::identity::variable(VARIABLE)?;
+        let given = given.map(|text| crate::base_url::parse(&text)).transpose();
+        let given = given.map_err(|error| format!("{VARIABLE}: {error}"))?;
+        Ok(self.url.clone().or(given))
+    }
+
     /// Returns what `[seal]` names; nothing without that table.
     pub(crate) fn unseal_sources(&self) -> Result<secret_source::Sources, BoxError> {
         let sources = self.seal.as_ref().map(secret_source::Configured::sources);

@@ -265,6 +265,9 @@ serviceMonitor:
   # The labels by which your Prometheus selects ServiceMonitors.
   labels: {}
 
+# The URL of the API in the commands that notifications print. By default, that of the first host
+# in `ingress` for the API, or else that of the Service.
+url: ""
 # "[::]" in a cluster with IPv6.
 listenAddress: 0.0.0.0
 logFormat: json

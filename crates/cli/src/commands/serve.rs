@@ -116,7 +116,7 @@ async fn start(path: &Path, config: Config) -> Result<(), BoxError> {
         tamper,
     };
     let endpoint = for_clients(config.listen, certificate.as_deref()).endpoint;
-    let endpoint = config.url.clone().unwrap_or(endpoint);
+    let endpoint = config.public_url()?.unwrap_or(endpoint);
     let sections = &options.settings.sections;
     sections.get_or_insert_with(|| webhooks::target(endpoint, path));
     let machine = options.settings.machine.as_ref();

@@ -58,6 +58,20 @@ namespace: {{ include "strongroom.namespace" .root | quote }}
 {{- coalesce $account.name (and $account.create (include "strongroom.name" .)) "default" -}}
 {{- end -}}
 
+{{/* The URL at which people reach the API. */}}
+{{- define "strongroom.url" -}}
+{{- $url := .Values.url -}}
+{{- if (.Values.ingress).enabled -}}
+{{- range .Values.ingress.hosts -}}
+{{- if and (not $url) (eq (default "api" .port) "api") (not (contains "*" .host)) -}}
+{{- $url = printf "https://%s" .host -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $port := int (include "strongroom.ports" . | fromYaml).api -}}
+{{- default (printf "https://%s.%s.svc:%d" (include "strongroom.name" .) (include "strongroom.namespace" .) $port) $url -}}
+{{- end -}}
+
 {{/* The Service's port for each enabled listener, as YAML. */}}
 {{- define "strongroom.ports" -}}
 {{- $ports := default dict .Values.service.ports -}}
@@ -138,6 +152,8 @@ backup: {{ quote .Values.backup.bucket.secretName }}
 {{/* The environment of the server and of its initialization. */}}
 {{- define "strongroom.environment" -}}
 - {name: CREDENTIALS_DIRECTORY, value: /secrets/unseal}
+{{- /* An earlier image would refuse the setting `url`, but ignores this variable. */}}
+- {name: STRONGROOM_URL, value: {{ include "strongroom.url" . | quote }}}
 {{- /* Without an init container, the server recovers a lost volume itself. */}}
 {{- if not (or .Values.initialize .Values.unseal.kms.key (include "strongroom.clustered" .)) }}
 - {name: STRONGROOM_RECOVERY_SECRET_FILE, value: /secrets/unseal/passphrase}

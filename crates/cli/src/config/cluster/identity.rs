@@ -83,7 +83,7 @@ impl Configured {
 }
 
 /// Returns the value of a variable; a blank one counts as absent.
-fn variable(name: &str) -> Result<Option<String>, BoxError> {
+pub(in crate::config) fn variable(name: &str) -> Result<Option<String>, BoxError> {
     #[expect(
         clippy::disallowed_methods,
         reason = "the environment is the documented source"
