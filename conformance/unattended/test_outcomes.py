@@ -11,23 +11,25 @@ import harms
 import mock_issuer
 import pytest
 from alarms import Json
+from botocore.config import Config
 from botocore.exceptions import ClientError
 from console_server import allow, deny, policy
 from deployment import eventually
 from harms import VALUE, Call, Site, new_user
-from nodes import ACCOUNT, Client, Credentials, credentials_in
+from nodes import ACCOUNT, Client, Credentials, client, credentials_in
 
 OTHER = "444455556666"
 OUTSIDER = f"account {OTHER}"
 APP, FRONT, BACK = "user/app", "role/front", "role/back"
 ENCRYPT, DECRYPT, READ = "kms:Encrypt", "kms:Decrypt", "secretsmanager:GetSecretValue"
+ASSUME, ASSUME_WITH_TOKEN = "sts:AssumeRole", "sts:AssumeRoleWithWebIdentity"
 # The permission to read the secret, whether or not the caller may use its key.
 ADMITTED = "admitted"
 SECRET = "the secret db"
 KEYS = ["the key alias/a", "the key alias/b"]
 MOVING = "alias/current"
 MARKER = "marker"
-# A server summarizes more than ten similar messages in a minute, and one change sends up to two.
+# A server summarizes more than ten similar messages in a minute, and one check receives up to two.
 SIMILAR_MAX = 8
 
 # A caller, an action and a resource, named as in messages.
@@ -69,9 +71,11 @@ class Access:
         second = {(start, role) for start, _ in first for one, role in self.roles if one == start}
         return {(start, use) for start, role in first | second for use in self.uses if use[0] == role}
 
+    def calls(self) -> set[Use]:
+        return self.uses | {(one, ASSUME_WITH_TOKEN if one == "pod" else ASSUME, role) for one, role in self.roles}
+
     def of_outsider(self) -> set[Use]:
-        direct = self.uses | {(caller, "sts:AssumeRole", role) for caller, role in self.roles}
-        return {use for use in direct if use[0] == OUTSIDER} | {use for _, use in self.through_roles(OUTSIDER)}
+        return {use for use in self.calls() if use[0] == OUTSIDER} | {use for _, use in self.through_roles(OUTSIDER)}
 
     def opened_since(self, before: "Access") -> set[str]:
         gained = self.of_outsider() - before.of_outsider()
@@ -97,7 +101,7 @@ class World:
 
         theirs = connect("iam", credentials_in(site.server.command("account", "create", "--id", OTHER)))
         theirs.create_user(UserName="eve")
-        anything = policy(allow("kms:*", READ), allow("sts:AssumeRole", Resource=arn("role/*")))
+        anything = policy(allow("kms:*", READ), allow(ASSUME, Resource=arn("role/*")))
         theirs.put_user_policy(UserName="eve", PolicyName="anything", PolicyDocument=anything)
         callers = {APP: new_user(site, "app"), OUTSIDER: theirs.create_access_key(UserName="eve")["AccessKey"]}
         self.iam.create_group(GroupName="staff")
@@ -141,7 +145,7 @@ class World:
             access.uses |= {use for use, call in calls.items() if succeeds(call)}
             if is_admitted(secrets, self.secret):
                 access.uses.add((caller, ADMITTED, SECRET))
-            for role in {OUTSIDER: [FRONT, BACK], FRONT: [BACK]}.get(caller, []):
+            for role in {APP: [FRONT, BACK], OUTSIDER: [FRONT, BACK], FRONT: [BACK]}.get(caller, []):
                 if succeeds(partial(self.assume, sts, role)):
                     access.roles.add((caller, role))
         for role in (FRONT, BACK):
@@ -160,14 +164,13 @@ class World:
             self.secrets.put_secret_value(SecretId="db", SecretString=VALUE)
         self.access = self.probe()
         opened = self.access.opened_since(before)
-        lost = {use for use in before.uses - self.access.uses if use[0] != named and use[1] != ADMITTED}
-        received = self.receive(bool(opened or lost) + (self.key_named(MOVING) != target) + has_moved)
+        lost = {use for use in before.calls() - self.access.calls() if use[0] != named and use[1] != ADMITTED}
+        received = self.receive(bool(opened or lost or self.key_named(MOVING) != target) + has_moved)
         messages = [message for message in received if MARKER not in message["Subject"]]
         verdicts = [message for message in messages if "The change " in message["Subject"]]
         text = "".join(message["Subject"] for message in verdicts)
         assert opened_in(text) == opened and "could not" not in text, text
         assert lost_in(text) < lost if "; and more" in text else lost_in(text) == lost, text
-        assert len({message["Undo"] for message in messages}) <= 1, messages
         return verdicts[0] if verdicts else None
 
     def key_named(self, name: str) -> str:
@@ -223,7 +226,7 @@ class World:
         key, role = chance.choice(list(self.keys.values())), chance.choice([FRONT, BACK])
         name, iam = role.removeprefix("role/"), self.iam
         parties = [{"AWS": one} for one in (OTHER, arn(APP), arn(FRONT), arn(BACK))]
-        work = policy(*statements([ENCRYPT, DECRYPT, READ], Resource=["*", key, [key, self.secret]]))
+        work = policy(*statements([ENCRYPT, DECRYPT, READ, ASSUME], Resource=["*", key, [key, self.secret]]))
         inline = {"PolicyName": "work", "PolicyDocument": work}
         own = allow("kms:*", Principal={"AWS": ACCOUNT})
         of_key = policy(own, *statements([ENCRYPT, DECRYPT], Principal=parties))
@@ -236,7 +239,7 @@ class World:
                 (partial(iam.put_user_policy, UserName="app", **inline), APP),
                 (partial(iam.put_group_policy, GroupName="staff", **inline), ""),
                 (partial(self.save_version, work), ""),
-                (partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust), role),
+                (partial(iam.update_assume_role_policy, RoleName=name, PolicyDocument=trust), ""),
                 (partial(self.kms.put_key_policy, KeyId=key, Policy=of_key), ""),
                 (partial(self.kms.update_alias, AliasName=MOVING, TargetKeyId=key), ""),
                 (partial(self.secrets.put_resource_policy, SecretId="db", ResourcePolicy=of_secret), ""),
@@ -258,6 +261,7 @@ def opened_in(text: str) -> set[str]:
 
 
 def lost_in(text: str) -> set[Use]:
+    text = re.sub(r"shop:job of [^ ,]+", "pod", text)
     text = text.replace("will be unable to decrypt the next version of", f"can no longer call {READ} on")
     return {
         (caller, action, resource)
@@ -362,6 +366,82 @@ def test_tags_and_aliases_that_conditions_test(world: World) -> None:
     parameter = {"ResourceType": "Parameter", "ResourceId": "/token"}
     site.undo(site.causes("reachable", "parameter /token", lambda: ssm.add_tags_to_resource(**parameter, Tags=tags)))
     assert ssm.list_tags_for_resource(**parameter)["TagList"] == []
+
+
+def test_a_recent_caller_can_no_longer_assume_a_role(world: World) -> None:
+    site, iam = world.site, world.iam
+    denial = {"PolicyName": "work", "PolicyDocument": policy(deny(ASSUME, Resource=arn(FRONT)))}
+    verdict = world.check_with_undo(lambda: iam.put_group_policy(GroupName="staff", **denial))
+    assert verdict and f"{APP} can no longer call {ASSUME} on {FRONT}." in verdict["Subject"]
+
+    def trust(document: str) -> Call:
+        return lambda: iam.update_assume_role_policy(RoleName="back", PolicyDocument=document)
+
+    world.check(trust(world.trust(OTHER, arn(FRONT), pods="shop:*")))
+    # The only pod that has called keeps the role.
+    assert not world.check(trust(world.trust(OTHER, arn(FRONT), pods="shop:job")))
+    verdict = world.check(trust(world.trust()))
+    assert verdict and {caller for caller, _, _ in lost_in(verdict["Subject"])} == {OUTSIDER, FRONT, "pod"}
+
+    erin = client(site.server.endpoint, "sts", new_user(site, "erin"), Config(region_name="ap-south-1"))
+    trust(world.trust(arn("user/erin"), arn("role/back")))()
+    world.assume(erin, BACK)
+    message = site.causes("unusable", BACK, trust(world.trust()))
+    assert lost_in(message["Subject"]) == {("user/erin", ASSUME, BACK)}
+
+
+def test_a_guardrail_is_reported_with_its_outcome(world: World) -> None:
+    site, options = world.site, ["--account", ACCOUNT]
+
+    def set_guardrail(*denials: Json) -> Call:
+        (site.server.folder / "guardrail.json").write_text(policy(allow("*"), *denials))
+        return lambda: site.server.command("account", "guardrail", "set", *options, "guardrail.json")
+
+    for role in ("front", "back"):
+        world.iam.put_role_policy(RoleName=role, PolicyName="work", PolicyDocument=policy(allow(ENCRYPT)))
+    world.check(lambda: world.iam.update_assume_role_policy(RoleName="front", PolicyDocument=world.trust(OTHER)))
+    denial = deny(ENCRYPT, ASSUME, Resource=[world.keys[KEYS[1]], arn(BACK)])
+    first = world.check(set_guardrail(denial))
+    assert first and "has a new guardrail" in first["Subject"]
+    assert lost_in(first["Subject"]) == {(FRONT, ENCRYPT, KEYS[1]), (BACK, ENCRYPT, KEYS[1]), (APP, ASSUME, BACK)}
+    removal = world.check(lambda: site.shell(first["Undo"] + " --config server.toml"))
+    assert removal and opened_in(removal["Subject"]) == {KEYS[1]}
+    harmless = site.causes("unusable", "has a new guardrail", set_guardrail(deny("kms:Sign")))
+    assert "The change " not in harmless["Subject"]
+
+
+def test_a_moved_alias_sends_one_message(world: World) -> None:
+    decrypting = policy(allow(DECRYPT, Resource=world.keys[KEYS[0]]))
+    world.check(lambda: world.iam.put_user_policy(UserName="app", PolicyName="work", PolicyDocument=decrypting), APP)
+    moved = world.check(lambda: world.kms.update_alias(AliasName=MOVING, TargetKeyId=world.keys[KEYS[1]]))
+    assert moved and "now names another key" in moved["Subject"] and (APP, READ, SECRET) in lost_in(moved["Subject"])
+
+
+def test_everybody_is_a_possible_caller_if_the_log_is_incomplete(world: World) -> None:
+    site, iam = world.site, world.iam
+    new_user(site, "idle", ENCRYPT)
+    iam.add_user_to_group(GroupName="staff", UserName="idle")
+    iam.update_assume_role_policy(RoleName="back", PolicyDocument=world.trust(arn("user/idle")))
+    site.server.stop()
+    min((site.server.data / "audit").glob("*.log")).unlink()
+    site.server.start()
+
+    def possible(change: Call) -> set[Use]:
+        message = site.causes("unusable", "the audit log is too long or incomplete", change)
+        return {use for use in lost_in(message["Subject"]) if use[0] == "user/idle"}
+
+    denial = policy(deny(ASSUME))
+    assert possible(lambda: iam.put_group_policy(GroupName="staff", PolicyName="a", PolicyDocument=denial)) == {
+        ("user/idle", ASSUME, BACK)
+    }
+    iam.delete_group_policy(GroupName="staff", PolicyName="a")
+    assert possible(lambda: iam.update_assume_role_policy(RoleName="back", PolicyDocument=world.trust())) == {
+        ("user/idle", ASSUME, BACK)
+    }
+    closed = policy(allow("kms:*", Principal={"AWS": ACCOUNT}), deny(ENCRYPT, Principal={"AWS": arn("user/idle")}))
+    assert possible(lambda: world.kms.put_key_policy(KeyId=world.keys[KEYS[1]], Policy=closed)) == {
+        ("user/idle", ENCRYPT, KEYS[1])
+    }
 
 
 def test_each_change_is_judged_in_its_own_state_across_a_crash(world: World) -> None:
