@@ -81,8 +81,9 @@ def measure(sites: list[Site], principals: int) -> None:
         name = f"shop/db-{number:02}"
         for site in sites:
             site.server.connect("secretsmanager").create_secret(Name=name, SecretString=harms.VALUE)
-        for principal in [*USERS, "shared"]:
-            for times, site in reversed(list(zip(seconds, sites, strict=True))):
+        for turn, principal in enumerate([*USERS, "shared"]):
+            # The builds take turns in going first. This one shares last, because its message is timed next.
+            for times, site in list(zip(seconds, sites, strict=True))[:: 1 if turn % 2 else -1]:
                 times.append(time_allow(site, principal, name))
         start = time.monotonic()
         wait_for(sites[0].webhook, containing=f"opens the secret {name} to account {OTHER}")
