@@ -109,7 +109,8 @@ def test_a_broken_or_stopped_node_looks_the_same_through_the_others(
         expect(one.rows("Nodes").filter(has_text="Unreachable").locator("strong")).to_have_text([broken.name])
         for finding in json.loads(leader.command("status", "--all", "--json"))["conditions"]:
             if finding["name"] == "node_unreachable":
-                expect(one.rows("Conditions").filter(has_text=finding["next_step"].replace("`", ""))).to_be_visible()
+                next_step = finding["next_step"].replace("`", "").replace(" --config server.toml", "")
+                expect(one.rows("Conditions").filter(has_text=next_step)).to_be_visible()
         expect(one.main).to_contain_text("node remove")
 
 

@@ -21,6 +21,7 @@ from copies import remove_audit_archive
 from journal_site import Site, accept, destroy, move, new_key, recovery, unwritable, wait, wait_for_copy
 from nodes import Node
 from second_site import own_clock, serving
+from snapshots import remedy
 from standbys import promote
 from trails import delivered
 
@@ -278,7 +279,7 @@ def test_a_moved_standby_continues_its_log_at_the_main_site(site: Site) -> None:
     for report in site.target.glob("standby-*/*.journal"):
         report.unlink()
     clock.set_ahead(200)
-    main.command(*main.reports("standby_silent")["next_step"].split("`")[3].split()[1:])
+    main.command(*remedy(main, "standby_silent"))
     assert_history(main, key, requests)
 
 

@@ -20,7 +20,7 @@ from journal_site import (
 )
 from nodes import Node
 from second_site import error_of, serving
-from snapshots import key_state
+from snapshots import key_state, remedies
 from standbys import create_standby, promote
 from system_files import mount_for
 
@@ -301,7 +301,7 @@ def test_a_journal_that_went_on_without_the_changes_of_a_hold_fails_the_checks(s
     assert held.name in main.command("backup", "verify", status=1)
     assert held.name in main.command("recover", "--drill", "--secret-file", "../secret", status=1)
 
-    remedy = main.reports("history_forked", "a restored server accepted")["next_step"].split("`")[1].split()[1:]
+    [remedy] = remedies(main.reports("history_forked", "a restored server accepted")["next_step"])
     remedy[remedy.index("KEY")] = lost
     main.command(*remedy, "--secret-file", "../secret")
     main.connect("kms").enable_key(KeyId=lost)

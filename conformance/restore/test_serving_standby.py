@@ -29,6 +29,7 @@ from kmip_nodes import gateway_of, new_client
 from nodes import ACCOUNT, Node, add_vault_user
 from pages import free_ports
 from second_site import SETTINGS, error_of, own_clock, restore_serving, serving
+from snapshots import remedy
 from standbys import create_standby, follow_guide, promote, start_standby
 
 REVOCATION_SECONDS_MAX = 5
@@ -361,8 +362,7 @@ def test_the_main_site_knows_its_uses_or_says_that_it_may_not(site: Site, monkey
     clock.set_ahead(400)
     main.reports("standby_silent")
     assert "no gap" in main.command("audit", "accept-gaps")
-    remedy = main.reports("standby_silent")["next_step"].split("`")[3].split()[1:]
-    assert "this standby has reported no use" in main.command(*remedy)
+    assert "this standby has reported no use" in main.command(*remedy(main, "standby_silent"))
     main.ends("standby_silent")
     assert last_use(idle) is None
     assert "Incomplete" not in api.search_events(StartTime=clock.now().timestamp() + 1)

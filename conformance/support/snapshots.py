@@ -39,8 +39,8 @@ def add_unjournaled_key(node: Node) -> str:
 
 
 def remedies(text: str) -> list[list[str]]:
-    """Returns the arguments of each command that a message names."""
-    return [command.split() for command in re.findall(r"`strongroom ([^`]+)`", text)]
+    """Returns the arguments of each command for this server that a message names. `Node` adds `--config` again."""
+    return [command.split() for command in re.findall(r"`strongroom ([^`]+?)(?: --config server\.toml)?`", text)]
 
 
 def remedy(node: Node, condition: str) -> list[str]:

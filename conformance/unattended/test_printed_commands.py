@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import harms
 import pytest
+from access_api import AccessApi
 from botocore.config import Config
 from console_server import allow, policy
 from deployment import eventually
@@ -42,6 +43,7 @@ def test_the_commands_of_events_and_conditions(site: Site) -> None:
     server.spawn()
     unseal = first_command(wait_for(webhook, Name="sealed", State="began")["NextStep"])
     assert "`strongroom unseal --config server.toml`" in server.attempt("status").stdout
+    assert "`strongroom unseal --config server.toml`" in server.command("account", "create", status=1)
     site.paste(f"cd /; {unseal} --secret-file {server.nodes.folder}/secret")
     server.wait_until_ready()
 
@@ -65,6 +67,23 @@ def test_the_commands_of_events_and_conditions(site: Site) -> None:
     assert "--config" not in wait_for(webhook, "team", Name="root_used")["Undo"]
     reset = wait_for(webhook, Name="root_used")["Undo"]
     assert "AWS_SECRET_ACCESS_KEY" in site.paste(f"cd /; {reset} --secret-file {server.nodes.folder}/secret")
+
+
+def test_the_commands_of_the_status_and_of_the_console(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    server = site.server
+    monkeypatch.setenv("STRONGROOM_URL", f"http://localhost:{server.port}")
+    server.start()
+    trails = regional(site, "cloudtrail")
+    trail = trails.create_trail(Name="all", S3BucketName="logs")["TrailARN"]
+    trails.start_logging(Name=trail)
+    next_step = server.reports("trail_delivery_failing")["next_step"]
+    conditions = AccessApi(server.endpoint, server.nodes.root).describe_health()
+    [shown] = (one for one in conditions if one["Name"] == "trail_delivery_failing")
+    assert f"--endpoint-url http://localhost:{server.port}" in first_command(shown["NextStep"])
+    for text in (next_step, shown["NextStep"]):
+        trails.start_logging(Name=trail)
+        site.paste(first_command(text))
+        assert not trails.get_trail_status(Name=trail)["IsLogging"]
 
 
 def test_the_advice_of_commands(site: Site) -> None:

@@ -233,7 +233,7 @@ def test_an_alarm_affects_only_its_node(folder: pathlib.Path, soft_token: SoftTo
         second.node.command("seal", "--all")
         for server in (second, third):
             server.restart_sealed("an operator sealed it")
-            assert "or run `strongroom unseal`" in server.node.command("seal", "--all", status=1)
+            assert "or run `strongroom unseal --config" in server.node.command("seal", "--all", status=1)
         with ThreadPoolExecutor() as pool:
             list(pool.map(lambda server: server.unseal("initial"), (leader, second, third)))
         second.node.command("node", "remove", leader.node.name)

@@ -12,7 +12,7 @@ use strongroom_admin::socket::reply::{Answer, Slots};
 use strongroom_admin::socket::request::{self, AdminRequest, Request};
 use strongroom_admin::socket::{Refusal, SOCKET_FILE, socket_path};
 use strongroom_base::access;
-use strongroom_base::command::{CONFIG, DATA as DATA_OPTION, Target};
+use strongroom_base::command::{CONFIG, DATA as DATA_OPTION};
 use strongroom_http_client::uncopied;
 use strongroom_key_protocol::slot::SlotStatus;
 use strongroom_key_protocol::wire::List;
@@ -129,12 +129,12 @@ impl Server {
         }
     }
 
-    /// Returns it as the target of advised commands. The default server needs no options.
-    pub(crate) fn target(&self) -> Target {
+    /// Returns the options that select it in advised commands. The default server needs none.
+    pub(crate) fn options(&self) -> advice::Options {
         let given = [(CONFIG, &self.config), (DATA_OPTION, &self.data)].into_iter();
-        let given =
-            given.filter_map(|(name, path)| Some((name, path.as_ref()?.display().to_string())));
-        advice::target(given.collect())
+        given
+            .filter_map(|(name, path)| Some((name, path.as_ref()?.display().to_string())))
+            .collect()
     }
 
     /// Asks the server. A refusal is an error.
@@ -149,7 +149,7 @@ impl Server {
         timeout: Option<Duration>,
     ) -> Result<R::Reply, BoxError> {
         let mut conversation = self.connect()?;
-        conversation.0.get_ref().set_read_timeout(timeout)?;
+        conversation.stream.get_ref().set_read_timeout(timeout)?;
         conversation.ask(request)
     }
 
@@ -157,7 +157,8 @@ impl Server {
     pub(crate) fn connect(&self) -> Result<Conversation, BoxError> {
         let data = self.data()?;
         crate::confirmation::name_server(&format!("that of {}", data.display()));
-        open(&data)?.map_err(|error| self.no_answer(&data, &error))
+        let stream = open(&data)?.map_err(|error| self.no_answer(&data, &error))?;
+        Ok(Conversation::new(stream, self))
     }
 
     /// The same with a server that may still be starting.
@@ -166,7 +167,7 @@ impl Server {
         let mut looks = 0;
         loop {
             let error = match open(&data)? {
-                Ok(conversation) => return Ok(conversation),
+                Ok(stream) => return Ok(Conversation::new(stream, self)),
                 Err(error) => error,
             };
             // There is no socket yet, or that of a server before.
@@ -274,18 +275,28 @@ pub(crate) fn quoted(path: &Path) -> String {
     strongroom_commands::shell::quoted(&path.to_string_lossy())
 }
 
-fn open(data: &Path) -> io::Result<io::Result<Conversation>> {
-    let stream = UnixStream::connect(socket_path(data)?);
-    Ok(stream.map(|stream| Conversation(BufReader::new(stream))))
+fn open(data: &Path) -> io::Result<io::Result<UnixStream>> {
+    Ok(UnixStream::connect(socket_path(data)?))
 }
 
 /// The server's reply or refusal.
 pub(crate) type Outcome<T> = Result<T, Refusal>;
 
 /// A connection to a server.
-pub(crate) struct Conversation(BufReader<UnixStream>);
+pub(crate) struct Conversation {
+    stream: BufReader<UnixStream>,
+    /// The options that select the server in the commands that its refusals advise.
+    options: advice::Options,
+}
 
 impl Conversation {
+    fn new(stream: UnixStream, server: &Server) -> Self {
+        Self {
+            stream: BufReader::new(stream),
+            options: server.options(),
+        }
+    }
+
     /// Asks the server. A refusal is an error.
     pub(crate) fn ask<R: Request>(&mut self, request: R) -> Result<R::Reply, BoxError> {
         Ok(self.try_ask(request)??)
@@ -298,7 +309,10 @@ impl Conversation {
         request: R,
     ) -> Result<Outcome<R::Reply>, BoxError> {
         let question = request.into();
-        let answer = self.exchange(&question)?;
+        let mut answer = self.exchange(&question)?;
+        if let Some(reason) = answer.reason_mut() {
+            *reason = advice::target(self.options.clone()).direct(reason);
+        }
         // A resumed server reports its missing copy itself, and has revoked nothing.
         let resumes = matches!(
             question,
@@ -311,7 +325,7 @@ impl Conversation {
     }
 
     fn exchange(&mut self, question: &AdminRequest) -> Result<Answer, BoxError> {
-        let Self(stream) = self;
+        let stream = &mut self.stream;
         let mut line = serde_json::to_vec(question)?;
         line.push(b'\n');
         stream.get_mut().write_all(&line)?;

@@ -42,10 +42,10 @@ fn warn_of_standbys(arguments: &Arguments) {
     };
     let effect = match arguments.all || !data.join(NODE_FILE).exists() {
         true => {
-            "may go on decrypting: only the live main site tells it to stop, and cannot confirm that it has; check with `strongroom status` there"
+            "may go on decrypting: only the live main site tells it to stop, and cannot confirm that it has; check with 'strongroom status' there"
         }
         false => {
-            "goes on decrypting, even if you seal each node; to stop it, run `strongroom seal --all` on an unsealed node, or `strongroom seal` there"
+            "goes on decrypting, even if you seal each node; to stop it, run 'strongroom seal --all' on an unsealed node, or 'strongroom seal' there"
         }
     };
     let listed = standbys::listed_in(&data).unwrap_or_default();
@@ -62,7 +62,7 @@ fn seal_all(server: &Server) -> Result<(), BoxError> {
     if !unreached.is_empty() {
         return Err(format!(
             "all reachable nodes are sealed, but these may still be serving or unseal \
-             themselves: {}; run `strongroom seal` on each",
+             themselves: {}; run 'strongroom seal' on each",
             unreached.join(", ")
         )
         .into());

@@ -3,6 +3,7 @@
 mod conditions;
 mod nodes;
 
+use std::cell::LazyCell;
 use std::io::{self, Write};
 use std::time::Duration;
 
@@ -10,11 +11,12 @@ use strongroom_admin::socket::reply::NodeConditions;
 use strongroom_admin::socket::request::{self, Request};
 use strongroom_admin::socket::{StatusAnswer, status_lines};
 use strongroom_aws::strongroom::StatusLine;
+use strongroom_base::command::{CA, ENDPOINT_URL};
 
-use crate::BoxError;
 use crate::operator::Server;
 use crate::output::Standard;
 use crate::table::printable;
+use crate::{BoxError, advice};
 
 /// The width of a detail's label, which aligns its text with that of the other lines.
 const DETAIL_WIDTH: usize = 10;
@@ -40,23 +42,22 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     let mut status = arguments.ask(request::Status {})?;
+    let cluster = arguments.all.then(|| arguments.ask(request::ListNodes {}));
+    let cluster = cluster.transpose()?;
     if arguments.all {
-        let cluster = arguments.ask(request::ListNodes {})?;
         add_other_nodes(arguments, &mut status)?;
-        if arguments.json {
-            nodes::print_json(&status, &cluster)?;
-        } else {
-            print(&status_lines::of_server(&status))?;
-            nodes::show_all(&cluster)?;
-        }
-    } else if arguments.json {
-        writeln!(Standard, "{}", serde_json::to_string_pretty(&status)?)?;
-    } else {
-        print(&status_lines::of_server(&status))?;
     }
-    if !arguments.json {
-        direct_next_steps(&arguments.server, &mut status);
-        conditions::show(&status.conditions)?;
+    direct_next_steps(&arguments.server, &mut status);
+    match (&cluster, arguments.json) {
+        (Some(cluster), true) => nodes::print_json(&status, cluster)?,
+        (None, true) => writeln!(Standard, "{}", serde_json::to_string_pretty(&status)?)?,
+        (cluster, false) => {
+            print(&status_lines::of_server(&status))?;
+            if let Some(cluster) = cluster {
+                nodes::show_all(cluster)?;
+            }
+            conditions::show(&status.conditions)?;
+        }
     }
     match arguments.check {
         true => conditions::check(&status.conditions),
@@ -73,11 +74,22 @@ impl Arguments {
 
 /// Names `server` in the commands that are meant for it, and not for another node.
 fn direct_next_steps(server: &Server, status: &mut StatusAnswer) {
-    let (target, own) = (server.target(), status.node.as_ref().map(|node| &node.name));
-    for finding in &mut status.conditions {
-        if finding.node.as_ref().is_none_or(|node| Some(node) == own) {
-            finding.next_step = target.direct(&finding.next_step);
-        }
+    let mut options = server.options();
+    if let Some(clients) = &status.clients {
+        options.push((ENDPOINT_URL, clients.endpoint.clone()));
+        options.extend(clients.ca.clone().map(|file| (CA, file)));
+    }
+    let own = status.node.as_ref().map(|node| &node.name);
+    let findings = status.conditions.iter_mut();
+    let findings = findings.filter(|it| it.node.as_ref().is_none_or(|node| Some(node) == own));
+    let hsms = status.processes.hsms.iter_mut();
+    let steps = findings.map(|finding| &mut finding.next_step);
+    let steps = steps.chain(hsms.filter_map(|hsm| hsm.process.next_step.as_mut()));
+    let steps = steps.chain(status.upgrade.iter_mut().flat_map(|it| &mut it.next_step));
+    // Most calls find no next step, and need not pay for the grammar.
+    let target = LazyCell::new(|| advice::target(options));
+    for step in steps {
+        *step = target.direct(step);
     }
 }
 

@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), BoxError> {
     if config.cluster.is_some() {
         writeln!(
             Standard,
-            "If this node is still a member, run `strongroom node remove` on another node."
+            "If this node is still a member, run 'strongroom node remove' on another node."
         )?;
     }
     Ok(())

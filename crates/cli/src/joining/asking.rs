@@ -119,7 +119,7 @@ async fn try_to_join(config: &Config, table: &JoinTable, name: &str) -> Result<(
         causes.push(format!("{address} refused: {cause}"));
     }
     Err(Obstacle::Passing(match causes.is_empty() {
-        true => "no node in [cluster.join] has data; run `strongroom recover` on one if the data was lost, or initialize one, with an unused prefix in etcd".to_owned(),
+        true => "no node in [cluster.join] has data; run 'strongroom recover' on one if the data was lost, or initialize one, with an unused prefix in etcd".to_owned(),
         false => causes.join(". "),
     }))
 }
@@ -217,7 +217,7 @@ fn explain(error: &io::Error) -> String {
             "it has another join credential, or this is not its join port; give all nodes the same file".to_owned()
         }
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => {
-            "it closed the connection; run `strongroom status` there".to_owned()
+            "it closed the connection; run 'strongroom status' there".to_owned()
         }
         io::ErrorKind::ConnectionRefused => "nothing listens there; start that node".to_owned(),
         _ => error.to_string(),

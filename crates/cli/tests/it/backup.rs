@@ -183,10 +183,8 @@ fn changes_since_a_backup_are_counted_and_given_up() {
     let elsewhere = Elsewhere::restore(&made, &backup, ANCHOR);
     let mut restored = elsewhere.serve();
     let sealed = elsewhere.go_back().failed();
-    assert_eq!(
-        sealed,
-        "strongroom: the server is sealed; run `strongroom unseal` first\n"
-    );
+    let start = "strongroom: the server is sealed; run `strongroom unseal --";
+    assert!(sealed.starts_with(start), "{sealed}");
     let refused = elsewhere.unseal(PASSPHRASE).failed();
     assert!(refused.contains("older than its anchor"), "{refused}");
     let accept = |time| elsewhere.run("anchor accept", &["--backup", time]);

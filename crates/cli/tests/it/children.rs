@@ -191,7 +191,8 @@ fn a_waiting_hsm_is_reported_and_restarted() {
 
     let hsm = wait_for(&data, "/hsms/0", "sealed", 0);
     assert_eq!(hsm["cluster"], cluster["ClusterId"]);
-    assert_eq!(hsm["next_step"], "run `strongroom unseal`");
+    let unseal = format!("run `strongroom unseal --data {}`", data.display());
+    assert_eq!(hsm["next_step"], unseal);
     assert_eq!(metric(&server, "hsms{state=\"sealed\"}"), Some(1.0));
     child(&server, "partition").kill();
     wait_for(&data, "/hsms/0", "sealed", 1);

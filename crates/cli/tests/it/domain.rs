@@ -12,8 +12,10 @@ use crate::{copy_folder, program, scratch};
 const ROTATIONS: u32 = 3;
 const CLIENTS: usize = 3;
 
-const NOT_KEPT: &str =
-    "strongroom: this epoch is current or does not exist; `strongroom status` lists the epochs\n";
+fn not_kept(data: &Path) -> String {
+    let status = format!("strongroom status --data {}", data.display());
+    format!("strongroom: this epoch is current or does not exist; `{status}` lists the epochs\n")
+}
 
 pub(crate) fn domain(data: &Path, words: &[&str]) -> Ended {
     let data = data.display().to_string();
@@ -56,8 +58,11 @@ fn rotation_disturbs_nobody_and_retiring_waits_for_it() {
         load.stop();
     });
     let current = (ROTATIONS + 1).to_string();
-    assert_eq!(domain(&data, &["retire", &current]).failed(), NOT_KEPT);
-    assert_eq!(domain(&data, &["retire", "9"]).failed(), NOT_KEPT);
+    assert_eq!(
+        domain(&data, &["retire", &current]).failed(),
+        not_kept(&data)
+    );
+    assert_eq!(domain(&data, &["retire", "9"]).failed(), not_kept(&data));
     for epoch in 1..=ROTATIONS {
         domain(&data, &["retire", &epoch.to_string()]).succeeded();
     }
@@ -72,11 +77,11 @@ fn rotation_disturbs_nobody_and_retiring_waits_for_it() {
 fn the_current_epoch_is_not_retired_even_if_nothing_is_wrapped_under_it() {
     let (_folder, data) = scratch();
     let server = Server::dev(&program(), &data);
-    assert_eq!(domain(&data, &["retire", "1"]).failed(), NOT_KEPT);
+    assert_eq!(domain(&data, &["retire", "1"]).failed(), not_kept(&data));
     let key = server.client().create_key();
     domain(&data, &["rotate"]).succeeded();
     domain(&data, &["retire", "1"]).succeeded();
-    assert_eq!(domain(&data, &["retire", "1"]).failed(), NOT_KEPT);
+    assert_eq!(domain(&data, &["retire", "1"]).failed(), not_kept(&data));
     server
         .client()
         .ok("Encrypt", &json!({"KeyId": key, "Plaintext": "QUJD"}));
@@ -96,7 +101,7 @@ fn an_old_copy_of_the_store_is_worthless_after_retiring() {
 
     server.restart();
     let used = domain(&data, &["retire", "1"]).failed();
-    assert_eq!(used, NOT_KEPT);
+    assert_eq!(used, not_kept(&data));
     domain(&data, &["rotate"]).succeeded();
     let retired = domain(&data, &["retire", "1"]).succeeded();
     assert_eq!(retired, "The epoch is retired.\n");

@@ -484,9 +484,13 @@ fn accounts_and_regions_do_not_see_each_other() {
     let made = Made::new(&[]);
     let server = made.serve();
     let sealed = made.run("account create", &[]).failed();
+    let unseal = format!(
+        "strongroom unseal --config {}",
+        made.path("c.toml").display()
+    );
     assert_eq!(
         sealed,
-        "strongroom: the server is sealed; run `strongroom unseal` first\n"
+        format!("strongroom: the server is sealed; run `{unseal}` first\n")
     );
     made.unseal(PASSPHRASE).succeeded();
     let second = made

@@ -8,13 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use strongroom_base::command::Command;
 use strongroom_core::key_process::failures::Failures;
 use strongroom_core::key_process::{CallError, Exit, secret_memory};
 use strongroom_key_protocol::command::GetStatus;
 use strongroom_key_protocol::launch::SECRET_MEMORY;
 use strongroom_key_protocol::status::{Protection, Status};
 use strongroom_service_cloudhsm::hsm_hosting::DEVELOPMENT;
-use strongroom_service_cloudhsm::registry::{HsmRegistry, RunState};
+use strongroom_service_cloudhsm::registry::{HsmEntry, HsmRegistry, RunState};
 use strongroom_workers::BoxFuture;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -187,7 +188,8 @@ async fn hsms(server: &Server) -> Vec<HsmStatus> {
     let deadline = Instant::now() + PROTECTIONS_TIMEOUT;
     let mut statuses = Vec::new();
     for ((id, hsm), request) in all.into_iter().zip(requests) {
-        let mut state = (hsm.state.name(), next_step(&id, &hsm.state));
+        let next_step = next_step(server, &id, &hsm);
+        let mut state = (hsm.state.name(), next_step.as_deref());
         let mut protections = Vec::new();
         if let Some(request) = request {
             match timeout_at(deadline, request).await {
@@ -208,20 +210,33 @@ async fn hsms(server: &Server) -> Vec<HsmStatus> {
     statuses
 }
 
-fn next_step(id: &str, state: &RunState) -> Option<&'static str> {
-    Some(match state {
+fn next_step(server: &Server, id: &str, hsm: &HsmEntry) -> Option<String> {
+    let command = |words: &str| {
+        let (_, region) = findings::cluster(server, &hsm.cluster)?;
+        Some(Command::aws(words, region).option("cluster-id", &hsm.cluster))
+    };
+    let text = match &hsm.state {
         RunState::Serving => return None,
         RunState::Idle => "connect a PKCS#11 program to start it",
         RunState::Starting | RunState::Fetching(_) => "wait for it to start",
         RunState::Sealed(_) => "run `strongroom unseal`",
-        RunState::Uninitialized => "run `aws cloudhsmv2 initialize-cluster`",
+        RunState::Uninitialized => {
+            let initialize = command("cloudhsmv2 initialize-cluster")?
+                .option("signed-cert", "file://CERTIFICATE")
+                .option("trust-anchor", "file://CA");
+            return Some(format!("run `{initialize}`"));
+        }
         RunState::Failing(_) if id == DEVELOPMENT => RESTARTS_ON_DEMAND,
         RunState::Failing(_) => RESTARTS_AUTOMATICALLY,
         RunState::Zeroized if id == DEVELOPMENT => "restart the server to get an empty HSM",
         RunState::Zeroized => {
-            "run `aws cloudhsmv2 delete-hsm`, then create an HSM or restore a backup"
+            let delete = command("cloudhsmv2 delete-hsm")?.option("hsm-id", id);
+            return Some(format!(
+                "run `{delete}`, then create an HSM or restore a backup"
+            ));
         }
-    })
+    };
+    Some(text.to_owned())
 }
 
 #[cfg(test)]

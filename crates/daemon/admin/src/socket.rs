@@ -107,7 +107,7 @@ async fn converse(server: &Arc<Server>, stream: UnixStream) -> io::Result<()> {
 async fn converse_with(server: &Arc<Server>, mut stream: UnixStream, peer: u32) -> io::Result<()> {
     let (read, mut write) = stream.split();
     let mut lines = BufReader::new(read.take(LINE_BYTES_MAX));
-    let answer = if peer != 0 && peer != rustix::process::geteuid().as_raw() {
+    let mut answer = if peer != 0 && peer != rustix::process::geteuid().as_raw() {
         Answer::Refused {
             reason: "only the server's user and root can use the admin socket".to_owned(),
         }
@@ -131,6 +131,9 @@ async fn converse_with(server: &Arc<Server>, mut stream: UnixStream, peer: u32) 
             Err(refused) => refused,
         }
     };
+    if let (Some(reason), Some(core)) = (answer.reason_mut(), server.core()) {
+        *reason = core.direct_commands(reason);
+    }
     send(&mut write, &answer).await
 }
 

@@ -284,7 +284,7 @@ impl Contents {
             true => Ok(()),
             false => Err(
                 "two servers may have gone on side by side, and nobody has chosen one\n  stop the \
-                 server that should not go on; on the other, run `strongroom resume --dry-run`, and \
+                 server that should not go on; on the other, run 'strongroom resume --dry-run', and \
                  choose with --keep",
             ),
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use strongroom_attestation::TrustRoots;
+use strongroom_base::command::{CONFIG, Target};
 use strongroom_base::id::{AccountId, Region};
 use strongroom_base::{Env, UnixMillis};
 use strongroom_health::{Board, Condition};
@@ -334,6 +335,12 @@ impl Core {
     /// Returns the hooks of a development server, or `None` in production.
     pub fn hooks(&self) -> Option<&dyn Hooks> {
         self.settings.development.as_deref()
+    }
+
+    /// Adds this server's URL to the commands in `text` that call its API.
+    pub fn direct_commands(&self, text: &str) -> String {
+        let target = self.settings.sections.get::<Target>();
+        target.without(CONFIG).direct(text)
     }
 
     /// Returns the quotas in force, if any.

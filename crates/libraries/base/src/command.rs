@@ -2,6 +2,9 @@
 //!
 //! A [`Command`] says what to do, and in which Region. The program that shows it to a person knows
 //! how that person reaches the server, and adds those options with a [`Target`].
+//!
+//! In a sentence, backticks mark a command for this server: "run `strongroom unseal`". A command for
+//! another server is between single quotes, and stays as it is: "run 'strongroom status' on the leader".
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,8 +26,6 @@ pub const DATA: &str = "data";
 const API_OPTIONS: [&str; 4] = [ENDPOINT_URL, PROFILE, CA, REGION];
 /// A command with one of these options needs no further ones.
 const COMPLETE: [&str; 5] = [ENDPOINT_URL, PROFILE, CONFIG, DATA, "help"];
-/// What follows a command that is meant for another machine, as in "run `strongroom status` there".
-const ELSEWHERE: [&str; 3] = ["` there", "` on ", "` at "];
 /// The server does not know the address of its S3 gateway. Without the variable, the shell refuses
 /// the command, which would otherwise go to AWS.
 const S3_ENDPOINT: &str = r#""${AWS_ENDPOINT_URL_S3:?must name the S3 gateway}""#;
@@ -124,9 +125,7 @@ impl Target {
             let (words, _) = outline.split_at(end.min().unwrap_or(outline.len()));
             let (head, tail) = command.split_at(words.trim_end().len());
             directed += head;
-            if !ELSEWHERE.iter().any(|mark| after.starts_with(mark)) {
-                directed.extend(self.missing_options(&Vec::from_iter(words.split_whitespace())));
-            }
+            directed.extend(self.missing_options(&Vec::from_iter(words.split_whitespace())));
             directed += tail;
             rest = after;
         }

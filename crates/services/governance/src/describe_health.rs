@@ -38,8 +38,13 @@ impl Operation for DescribeHealth {
         let source = call.core.extensions.get_or_insert_with(absent);
         let findings = (source.0)(call.caller.account);
         let findings = findings.ok_or(Cause::Invariant("a call has no server"))?;
+        let mut conditions = visible(&findings, call.caller.account.as_str());
+        for condition in &mut conditions {
+            let next_step = call.core.direct_commands(condition.next_step.as_str());
+            condition.next_step = next_step.as_str().into();
+        }
         Ok(DescribeHealthResponse {
-            conditions: HealthConditionList(visible(&findings, call.caller.account.as_str())),
+            conditions: HealthConditionList(conditions),
         })
     }
 }

@@ -24,7 +24,7 @@ use crate::{BoxError, config, files, object_backup};
 
 const UNSHARED_REMEDY: &str = "if the cluster still runs, start all nodes, and follow `strongroom \
                                status`; otherwise copy any separate backup folders of its nodes into \
-                               one, and run `strongroom recover` on that with --accept-risk";
+                               one, and run 'strongroom recover' on that with --accept-risk";
 
 /// It is opened as the caller, and read as the server's user.
 pub(super) struct Source<'s> {

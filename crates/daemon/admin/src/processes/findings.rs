@@ -1,5 +1,6 @@
 //! The health conditions of the processes, derived from what `strongroom status` shows of them.
 
+use strongroom_base::id::{AccountId, Region};
 use strongroom_core::key_process::secret_memory::advice;
 use strongroom_health::{Condition, Finding};
 use strongroom_key_protocol::launch::SECRET_MEMORY;
@@ -93,7 +94,7 @@ fn of_hsm(server: &Server, hsm: &HsmStatus) -> Vec<Finding> {
     let mut findings = Vec::from_iter(crash_loop(&subject, process));
     findings.extend(is_down.then(|| down(Condition::HsmDown, &subject, process)));
     if !findings.is_empty() {
-        let account = owner(server, &hsm.cluster);
+        let account = cluster(server, &hsm.cluster).map(|(account, _)| account.to_string());
         for finding in &mut findings {
             finding.account.clone_from(&account);
         }
@@ -101,9 +102,10 @@ fn of_hsm(server: &Server, hsm: &HsmStatus) -> Vec<Finding> {
     findings
 }
 
-fn owner(server: &Server, cluster: &str) -> Option<String> {
-    let found = server.core()?.records.hsm_cluster_with_id(cluster).ok()??;
-    Some(found.account.to_string())
+/// Returns the account and Region of the cluster `id`, unless its record cannot be read.
+pub(super) fn cluster(server: &Server, id: &str) -> Option<(AccountId, Region)> {
+    let found = server.core()?.records.hsm_cluster_with_id(id).ok()??;
+    Some((found.account, found.region.clone()))
 }
 
 /// The cause omits the last failure, which can name files that an HSM's owner must not see.

@@ -160,6 +160,15 @@ impl Answer {
         }
     }
 
+    /// Returns the text for the operator, if it is a refusal.
+    pub fn reason_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Uncopied { reply } => reply.reason_mut(),
+            Self::Refused { reason } | Self::Uncertain { reason } => Some(reason),
+            _ => None,
+        }
+    }
+
     /// Returns the answer in the leader's `reply`.
     pub(super) fn relayed(reply: Result<String, LinkError>) -> Self {
         match reply.map(|answer| serde_json::from_str(&answer)) {

@@ -101,12 +101,12 @@ impl Fault {
                 "name that target in [backup], and create the standby again"
             }
             Self::Doubtful(Doubt::Held(_)) => {
-                "run `strongroom resume` on that server; if it is lost, run `strongroom recover` \
+                "run 'strongroom resume' on that server; if it is lost, run `strongroom recover` \
                  instead of promoting; if it is a test copy, move that folder out of the target"
             }
             Self::OnHold(_) => "resolve restore_hold",
             Self::Doubtful(_) => {
-                "follow `strongroom status` on the main server; if this then remains, create the \
+                "follow 'strongroom status' on the main server; if this then remains, create the \
                  standby again"
             }
             Self::FormerAhead(_) => {
@@ -118,7 +118,7 @@ impl Fault {
             }
             Self::Unfollowed(_) => {
                 "if it replaces the main site, set `follow` in [standby] to that name, and restart; \
-                 if it is a copy, stop it, and run `strongroom resume --keep store` at the main site"
+                 if it is a copy, stop it, and run 'strongroom resume --keep store' at the main site"
             }
             Self::Local(_) => "check the data folder and the free space on its disk",
         }

@@ -255,7 +255,7 @@ impl Plan {
         let target = &self.target;
         let next_step = match core.lead() {
             Some(_) => format!("resolve backup_failed, or else check that {target} responds"),
-            None => "run `strongroom status` on the leader, which must have a [backup] table too"
+            None => "run 'strongroom status' on the leader, which must have a [backup] table too"
                 .to_owned(),
         };
         Some(Condition::BackupOverdue.found(cause, next_step))

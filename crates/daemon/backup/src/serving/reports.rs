@@ -108,7 +108,7 @@ impl Backups {
             let (name, heard) = (standby.name, iso8601(standby.heard.into()));
             Condition::StandbySilent.found(
                 format!("the standby {name} has not reported the uses of keys since {heard}"),
-                format!("run `strongroom status` there; if it is gone for good, run `strongroom audit accept-gaps --standby {name}` here"),
+                format!("run 'strongroom status' there; if it is gone for good, run `strongroom audit accept-gaps --standby {name}` here"),
             )
         });
         findings.collect()

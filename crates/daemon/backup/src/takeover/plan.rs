@@ -35,7 +35,7 @@ const UNCONFIRMED: &str = "if it wrote later files, copy them back, or promote a
                            applied them; if it was not reverted, or no further files exist, run \
                            `strongroom resume --keep store`";
 const NODE: &str = "a node cannot take the journal's records; stop all nodes, the leader last, \
-                    run `strongroom move --to sqlite` on it, start it as a single server, and \
+                    run 'strongroom move --to sqlite' on it, start it as a single server, and \
                     repeat this command there";
 const NO_CHANGES: &str = "the backup target shows no changes of the other history; if the target is \
                           away or lacks files, fix that and repeat the command, or go on without \

@@ -406,7 +406,7 @@ impl Subject {
             (Standing::Copy, _) => return Some(Condition::HistoryForked.found(
                 format!("this server is a copy, so a recovery from {target} omits its changes"),
                 "give a test copy its own [backup] target, or stop the original that it replaces; \
-                 then run `strongroom resume --dry-run`, and choose with --keep",
+                 then run 'strongroom resume --dry-run', and choose with --keep",
             )),
             (_, Some(other)) if other.id() > self.archive.id() => {
                 format!(

@@ -485,7 +485,7 @@ impl Nodes {
         let mut others = roster.joined().filter(|it| it.id != id && !is_replaced(it));
         if others.any(|other| other.name == enroll.name || other.key == enroll.key) {
             return Err(format!(
-                "another node is called {0}; change [cluster] name, or run `strongroom node remove {0}` on another node",
+                "another node is called {0}; change [cluster] name, or run 'strongroom node remove {0}' on another node",
                 enroll.name
             ));
         }

@@ -62,8 +62,8 @@ impl Obstacle {
     fn remedy(&self) -> &'static str {
         match self {
             Self::Follower => {
-                "if the leader runs version 0.7.0, run `strongroom upgrade finalize` there; \
-                 otherwise upgrade it, and see its `strongroom status`"
+                "if the leader runs version 0.7.0, run 'strongroom upgrade finalize' there; \
+                 otherwise upgrade it, and see its 'strongroom status'"
             }
             Self::Uncompared => "if this lasts, resolve journal_failing",
             Self::OlderNode(_) => "stop or upgrade that node",

@@ -67,7 +67,7 @@ impl Server {
         self.halt_standbys().await.map_err(|standby| {
             format!(
                 "{standby} may go on decrypting; if this is the live main site, check with \
-                 `strongroom status` there, and run `strongroom seal` there"
+                 'strongroom status' there, and run 'strongroom seal' there"
             )
         })
     }

@@ -95,7 +95,7 @@ fn reported_conditions(name: &str, metrics: &str) -> Vec<HealthCondition> {
                 severity: condition.severity().name().into(),
                 summary: condition.summary().into(),
                 cause: Some(format!("a condition of the standby {name}").into()),
-                next_step: "run `strongroom status` on the standby".into(),
+                next_step: "run 'strongroom status' on the standby".into(),
             });
         }
     }

@@ -53,7 +53,8 @@ fn each_command_gets_the_options_that_it_accepts_and_lacks() {
         "test \"$(aws sts get-caller-identity{url}{region})\" = 1 && aws a b --region=x{url}",
         "strongroom audit list --from 1{url}{region} && strongroom status{config}",
         "strongroom key enable{url}{region} -- '-k: aws a b'",
-        "run `strongroom status` there, `strongroom status --data d` or `strongroom key enable --help`",
+        "run `strongroom status{config}` on it, and 'strongroom status' on the leader",
+        "run `strongroom status --data d` or `strongroom key enable --help`",
         "`strongroom key` and `strongroom unknown` take none, and the aws kms commands are prose",
     ] {
         let fill = |is_filled: bool| {
@@ -78,7 +79,7 @@ fn no_value_ends_its_command_or_keeps_it_from_being_directed() {
         "é' && aws a b",
         "a --endpoint-url b",
         "--profile",
-        "`aws a b` there",
+        "`aws a b`",
         r"\' #)",
         "\naws a b",
     ] {

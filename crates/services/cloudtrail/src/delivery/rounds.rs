@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use strongroom_base::Instant;
+use strongroom_base::command::Command;
 use strongroom_base::id::Region;
 use strongroom_core::failure::Failure;
 use strongroom_core::unsealed::Core;
@@ -179,10 +180,13 @@ fn finding(core: &Core, name: &TrailName) -> Finding {
     let mut deliveries = deliveries.into_iter().flat_map(|listed| listed.records);
     let error = deliveries.find_map(|stored| stored.record.error.or(stored.record.digest_error));
     let error = error.as_deref().unwrap_or("an internal error");
+    let show = Command::aws("cloudtrail get-trail", &name.home).option("name", name.arn());
     let finding = Condition::TrailDeliveryFailing.found(
         format!("the delivery of {} fails with {error}", name.arn()),
-        "repair the trail's bucket or key, or the server's [delivery], whose folder needs its \
-         disk and, under systemd, ReadWritePaths=; no event is skipped",
+        format!(
+            "repair the trail's bucket or key, which `{show}` shows, or the server's [delivery], \
+             whose folder needs its disk and, under systemd, ReadWritePaths=; no event is skipped"
+        ),
     );
     finding.in_account(name.account)
 }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use strongroom_base::command::Command;
 use strongroom_core::failure::Failure;
 use strongroom_core::runner::{self, Next, Routine};
 use strongroom_core::unsealed::Core;
@@ -40,9 +41,13 @@ fn findings(core: &Core) -> Result<Vec<Finding>, Failure> {
         let trail = core.records.trail(&name)?.map(|stored| stored.record);
         // A trail that selects data events adds them to the audit log, which needs no destination.
         if trail.is_some_and(|trail| trail.is_logging && !trail.logs_data_events()) {
+            let stop =
+                Command::aws("cloudtrail stop-logging", &name.home).option("name", name.arn());
             let finding = Condition::TrailDeliveryFailing.found(
                 format!("the server has no destination for {}", name.arn()),
-                "set a folder or an S3 endpoint in the server's [delivery], or stop the trail",
+                format!(
+                    "set a folder or an S3 endpoint in the server's [delivery], or stop the trail with `{stop}`"
+                ),
             );
             findings.push(finding.in_account(name.account));
         }

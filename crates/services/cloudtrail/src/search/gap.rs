@@ -115,7 +115,7 @@ impl Gap {
                 "Only the backup target has the older records, and the server cannot read them now. An operator can check with `strongroom status`."
             }
             Self::ServingStandby => {
-                "A standby at another site may have answered calls in this period, and its log has not arrived. An operator can check with `strongroom status` there, or search there with `strongroom audit list`."
+                "A standby at another site may have answered calls in this period, and its log has not arrived. An operator can check with 'strongroom status' there, or search there with 'strongroom audit list'."
             }
             Self::TooManySessions => {
                 "This principal has started too many sessions to follow them all. Search a shorter period, search for the role, or ask an operator to search on the server."

@@ -3,6 +3,7 @@
 use strongroom_aws::strongroom::{EventTime, HsmKey, HsmUseCoverage, HsmUseGap, Text};
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_base::command::{Command, REGION};
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
@@ -108,8 +109,10 @@ async fn check_quorums(
     let mut after = None;
     loop {
         let listed = inventory::keys(call.core, cluster, after, KEYS_AT_ONCE).await?;
-        let mut findings = Vec::from_iter((!listed.can_admins_approve).then(single_admin));
-        findings.extend(is_unprotected.then(|| unprotected(name)));
+        let mut findings = Vec::from_iter((!listed.can_admins_approve).then(|| single_admin(name)));
+        findings.extend(
+            is_unprotected.then(|| unprotected(name, |text| call.core.direct_commands(text))),
+        );
         if findings.is_empty() || listed.keys.iter().any(has_quorum) {
             return Ok(findings);
         }
@@ -124,21 +127,26 @@ fn has_quorum(key: &Key) -> bool {
     key.management_quorum > 0 || key.use_quorum > 0
 }
 
-fn single_admin() -> Finding {
-    SINGLE_ADMIN.with(
+fn single_admin(cluster: &ResourceName) -> Finding {
+    let register =
+        Command::strongroom("cloudhsm user register-key").option("cluster-id", &cluster.id);
+    SINGLE_ADMIN.with(format!(
         "A key has a quorum, but fewer than two admins have a signing key, so one admin can create \
          another and approve as both. Create admins until there are three, and have each run \
-         `strongroom cloudhsm user register-key`. The third adds `--request FILE`, which the first \
-         two approve, and then repeats the command with `--approval FILE`.",
-    )
+         `{register}`. The third adds `--request FILE`, which the first two approve, and then \
+         repeats the command with `--approval FILE`."
+    ))
 }
 
-fn unprotected(cluster: &ResourceName) -> Finding {
-    UNPROTECTED_CLUSTER.with(format!(
+/// `direct` names the server in the command.
+fn unprotected(cluster: &ResourceName, direct: impl Fn(&str) -> String) -> Finding {
+    let protect = Command::strongroom("key protect")
+        .option("cluster", &cluster.id)
+        .option(REGION, &cluster.region);
+    UNPROTECTED_CLUSTER.with(direct(&format!(
         "A key has a quorum, but one person can delete the cluster and its backups. Enrol \
-         approvers, and run `strongroom key protect --cluster {} --region {}`.",
-        cluster.id, cluster.region
-    ))
+         approvers, and run `{protect}`."
+    )))
 }
 
 /// Returns the clusters whose keys the caller may list, sorted by ID, and notes the others.

@@ -28,7 +28,7 @@ impl ListedFinding {
     pub fn unreported() -> Self {
         Self::from(&Condition::NodeUnreachable.found(
             "the node did not report its conditions",
-            "start, unseal or upgrade it; run `strongroom status` there",
+            "start, unseal or upgrade it; run 'strongroom status' there",
         ))
     }
 }

@@ -105,7 +105,7 @@ fn a_quorum_for_use_or_for_management_calls_for_a_protected_cluster() {
 #[test]
 fn the_summary_has_the_whole_command_that_protects_a_cluster() {
     let mut causes = Vec::new();
-    overview::add(&mut causes, "a", &unprotected(&cluster()));
+    overview::add(&mut causes, "a", &unprotected(&cluster(), str::to_owned));
     let command = "`strongroom key protect --cluster cluster-abcdefghijk --region us-east-1`";
     assert!(causes[0].text.contains(command), "{}", causes[0].text);
 }
