@@ -3,6 +3,7 @@
 
 pub(crate) mod attributes;
 pub(crate) mod index;
+mod lineage;
 pub(crate) mod locks;
 pub(crate) mod template;
 
@@ -16,6 +17,7 @@ use strongroom_key_protocol::error::ErrorCode;
 use strongroom_key_protocol::wire::{Field, Malformed, Reader};
 
 use attributes::is_secret;
+use lineage::Lineage;
 
 /// The maximum size of an object's attributes: a certificate of 32 KiB, plus names.
 pub(crate) const ATTRIBUTES_LENGTH_MAX: usize = 34 << 10;
@@ -34,8 +36,7 @@ pub(crate) struct Object {
     pub(crate) sealed_key: Box<[u8]>,
     /// For a session object, the token key that it is a copy of, directly or through other copies.
     pub(crate) original: Option<NonZeroU64>,
-    /// For a session object, whether any chain of copies and derivations leads from a token key to it.
-    pub(crate) has_token_ancestor: bool,
+    lineage: Lineage,
 }
 
 impl Object {
@@ -59,7 +60,7 @@ impl Object {
             attributes: attributes.into(),
             sealed_key: sealed_key.into(),
             original: None,
-            has_token_ancestor: false,
+            lineage: Lineage::default(),
         })
     }
 
@@ -75,7 +76,7 @@ impl Object {
             attributes: attributes.encode().into(),
             sealed_key: Box::default(),
             original: None,
-            has_token_ancestor: false,
+            lineage: Lineage::default(),
         }
     }
 
@@ -87,7 +88,7 @@ impl Object {
         let sealed_key = self.sealed_key.to_vec();
         Ok(Self {
             original: self.original,
-            has_token_ancestor: self.has_token_ancestor,
+            lineage: self.lineage.clone(),
             ..Self::new(self.handle, self.owner, attributes, sealed_key)?
         })
     }
@@ -98,11 +99,6 @@ impl Object {
             true => self.original,
             false => NonZeroU64::new(self.handle),
         }
-    }
-
-    /// Whether this is a token key, or a copy or derivative of one.
-    pub(crate) fn stems_from_token_key(&self) -> bool {
-        !self.is_session_object() || self.has_token_ancestor
     }
 
     /// Returns the size of the attributes and the sealed key material.
@@ -271,7 +267,7 @@ impl Object {
             attributes: attributes.bytes().into(),
             sealed_key: sealed_key.into(),
             original: None,
-            has_token_ancestor: false,
+            lineage: Lineage::default(),
         })
     }
 }

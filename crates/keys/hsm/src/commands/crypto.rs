@@ -130,8 +130,8 @@ impl Hsm {
         signature::verify(mechanism, parameter, &key, data, command.signature)
     }
 
-    /// Wraps a key. The export of a token key, or of a copy or derivative of one, is answered only
-    /// once its audit event is durable. Other session keys are too many for that, and are only counted.
+    /// Wraps a key. The reply waits until the audit event is durable, unless the key is transient.
+    /// Those keys are too many for that, and are only counted.
     pub(super) fn wrap_key(
         self: &Arc<Self>,
         context: &RequestContext<'_>,
@@ -180,7 +180,7 @@ impl Hsm {
             let wrapping = Wrapping::Secret(&material);
             wrapping::wrap(mechanism, parameter, &wrapping, &key, random)?
         };
-        if !wrapped.object().stems_from_token_key() && !context.is_approved() {
+        if wrapped.object().is_transient() && !context.is_approved() {
             pending.connection.reply(pending.id, Ok(api::Data { data }));
             return Ok(());
         }

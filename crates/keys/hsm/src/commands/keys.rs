@@ -64,6 +64,7 @@ impl Hsm {
         let key = generation::secret(object_type.key_type, template, &*self.random)?;
         key.describe(&mut set)?;
         let created = self.new_object(context, &set, Some(&key))?;
+        let created = created.with_new_material();
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_GENERATE_KEY", vec![created], snapshot)
     }
@@ -91,6 +92,7 @@ impl Hsm {
         pair.describe(&mut private)?;
         let public = self.new_object(context, &public, None)?;
         let private = self.new_object(context, &private, Some(&pair))?;
+        let private = private.with_new_material();
         let reply = api::KeyPair {
             public: public.snapshot(),
             private: private.snapshot(),
@@ -204,9 +206,9 @@ impl Hsm {
                 bytes,
             )?,
         };
-        let mut created = intermediate::mark_extracted(created, imposed, &command.parameter)?;
-        created.has_token_ancestor = base.object.stems_from_token_key()
-            || salt.is_some_and(|salt| salt.object.stems_from_token_key());
+        let sources = std::iter::once(&base).chain(&salt);
+        let created = intermediate::mark_extracted(created, imposed, &command.parameter)?
+            .made_from(sources.map(|source| &*source.object));
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_DERIVE_KEY", vec![created], snapshot)
     }
@@ -237,6 +239,7 @@ impl Hsm {
             Origin::Unwrapped,
             secret,
         )?;
+        let created = created.with_new_material();
         let reply = api::Encapsulated {
             key: created.snapshot(),
             ciphertext,
@@ -273,9 +276,8 @@ impl Hsm {
             .map_err(|_| ErrorCode::WrappedKeyLengthRange)?;
         let secret = secret.expose().to_vec().into();
         let secret = derivation::keep_first(secret, template)?;
-        let mut created =
-            self.new_secret_key(context, template, imposed, Origin::Unwrapped, secret)?;
-        created.has_token_ancestor = source.object.stems_from_token_key();
+        let created = self.new_secret_key(context, template, imposed, Origin::Unwrapped, secret)?;
+        let created = created.made_from([&*source.object]);
         let snapshot = created.snapshot();
         self.commit_new(context, pending, "CN_DERIVE_KEY", vec![created], snapshot)
     }

@@ -150,6 +150,7 @@ impl Hsm {
             _ => None,
         };
         let created = self.new_object(context, &set, material.as_ref())?;
+        let created = created.with_new_material();
         let snapshot = created.snapshot();
         self.commit_new(
             context,
@@ -178,10 +179,10 @@ impl Hsm {
                     .open(&context.state.keys.material, &authorized)?,
             ),
         };
-        let mut created = self.new_object(context, &set, key.as_deref())?;
+        let created = self.new_object(context, &set, key.as_deref())?;
+        let mut created = created.made_from([authorized.object()]);
         if created.is_session_object() {
             created.original = authorized.object().token_key();
-            created.has_token_ancestor = authorized.object().stems_from_token_key();
         }
         let snapshot = created.snapshot();
         self.commit_new(

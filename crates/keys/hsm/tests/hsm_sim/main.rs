@@ -20,6 +20,7 @@ mod model;
 
 mod connections;
 mod dual_control;
+mod exports;
 mod guards;
 mod histories;
 mod logins;

@@ -2,7 +2,7 @@
 
 use strongroom_hsm::Origin;
 use strongroom_key_protocol::application as api;
-use strongroom_key_protocol::attribute::{self as cka, Attributes, class, key_type};
+use strongroom_key_protocol::attribute::{self as cka, Attributes};
 use strongroom_key_protocol::control::{DescribeKeys, StopServing, TakeUses};
 use strongroom_key_protocol::mechanism::{self as ckm, Parameter};
 use strongroom_key_protocol::uses::{LABEL_BYTES_MAX, Total, UseQueue, announcement};
@@ -128,58 +128,6 @@ fn session_keys_are_summed_unless_they_are_copies_of_a_token_key() {
             "alice/pay/encrypt/2"
         ]
     );
-}
-
-#[test]
-fn only_wrapping_a_token_key_or_its_descendant_has_an_event_of_its_own() {
-    let mut cluster = Cluster::with_users(1);
-    let alice = log_in(&mut cluster, "alice");
-    let wrapping = cluster.generate_key(&alice, labelled("kek").flag(cka::WRAP, true));
-    let usable = |template: Template| {
-        template
-            .flag(cka::EXTRACTABLE, true)
-            .flag(cka::DERIVE, true)
-    };
-    let derived = usable(Template::new())
-        .number(cka::CLASS, class::SECRET_KEY)
-        .number(cka::KEY_TYPE, key_type::AES)
-        .number(cka::VALUE_LEN, 32)
-        .encode();
-    let copied = Template::new().flag(cka::TOKEN, false).encode();
-    for (root, expected) in [(Template::new(), 0), (token_key(), 1)] {
-        let mut key = cluster.generate_key(&alice, usable(root));
-        for step in ["generated", "copied", "derived", "copied", "derived"] {
-            if step == "copied" {
-                let (object, template) = (key, Attributes::from_encoded(&copied));
-                key = cluster
-                    .call(&alice, &api::CopyObject { object, template })
-                    .unwrap()
-                    .handle;
-            } else if step == "derived" {
-                let derive = api::DeriveKey {
-                    mechanism: ckm::AES_ECB_ENCRYPT_DATA,
-                    parameter: Parameter::EncryptData {
-                        iv: &[],
-                        data: &[7; 32],
-                    },
-                    base: key,
-                    template: Attributes::from_encoded(&derived),
-                };
-                key = cluster.call(&alice, &derive).unwrap().handle;
-            }
-            let wrap = api::WrapKey {
-                mechanism: ckm::AES_KEY_WRAP_KWP,
-                parameter: Parameter::None,
-                wrapping,
-                key,
-            };
-            take(&cluster, ALLOWED);
-            let before = cluster.events.len();
-            cluster.call(&alice, &wrap).unwrap();
-            assert_eq!(cluster.events.len() - before, expected, "{step}");
-            assert!(summary(&cluster, ALLOWED).contains(&"alice/kek/wrap/1".to_owned()));
-        }
-    }
 }
 
 #[test]
