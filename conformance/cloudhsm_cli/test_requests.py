@@ -1,4 +1,4 @@
-"""Requests for approval, from the approvers' keys to the audit log, without openssl."""
+"""Requests for approval, from the approvers' keys to the audit log."""
 
 import json
 import pathlib
@@ -62,6 +62,9 @@ def clinic(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Clinic]:
     for name in ("admin2", *APPROVERS, "app"):
         role = "admin" if name in ADMINS else "crypto-user"
         clinic.admin(f"user create --username {name} --role {role} --password {PASSWORD}")
+    # The others let Strongroom create their keys. The HSM cannot see that carol's own has three primes.
+    (clinic.folder / "carol/strongroom").mkdir(parents=True)
+    clinic.run("openssl", "genrsa", "-primes", "3", "-out", "carol/strongroom/approver.key", "2048")
     for name in ADMINS + APPROVERS:
         # The passphrase is slow to stretch, so only alice has one.
         options = "" if name == "alice" else "--no-passphrase"

@@ -35,11 +35,6 @@ class Clinic(Ceremony):
         places = {"AWS_ENDPOINT_URL": self.server.endpoint, "STRONGROOM_PKCS11": self.cluster.configuration}
         return os.environ | credentials | places
 
-    def make_key(self, name: str) -> None:
-        """As the manual of the previous release says. `strongroom approve` reads no key with three primes."""
-        self.server.openssl(f"genrsa -out {name}.key 2048")
-        self.server.openssl(f"pkey -in {name}.key -pubout -out {name}.pub")
-
     def upgrade(self) -> None:
         self.server.stop()
         self.server.program = NEW

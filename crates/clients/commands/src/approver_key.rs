@@ -108,8 +108,7 @@ impl KeyFile {
             Err(error) => return Err(FileFault::new(&path, error.reason()).into()),
         };
         let key = der
-            .and_then(|der| pkcs8::read(der.expose()).ok())
-            .and_then(|pair| PrivateKey::from_pkcs8(pair.private.expose()).ok())
+            .and_then(|der| pkcs8::read_rsa(der.expose()).ok())
             .and_then(ApproverKey::new);
         Ok(key.ok_or_else(|| FileFault::new(&path, UNSUITABLE))?)
     }

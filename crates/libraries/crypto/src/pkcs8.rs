@@ -10,6 +10,7 @@ use crate::cipher::{Cipher, Direction, Mode};
 use crate::der::{self, NotDer, Reader};
 use crate::ec::EC_PUBLIC_KEY;
 use crate::ffi::pkey::{Algorithm, PKey};
+use crate::rsa::PrivateKey;
 use crate::{Unauthentic, or_abort, padding};
 
 /// The work factor of PBKDF2 (OWASP Password Storage Cheat Sheet, for HMAC-SHA-256).
@@ -53,19 +54,7 @@ impl From<NotDer> for Unusable {
 /// # Errors
 /// [`Unusable`] if it is none of them.
 pub fn read(key: &[u8]) -> Result<KeyPair, Unusable> {
-    let mut fields = Reader::new(der::read_one(der::SEQUENCE, key)?);
-    if fields.read(der::SEQUENCE).is_ok() && fields.read(der::OCTET_STRING).is_ok() {
-        return Err(Unusable::Encrypted);
-    }
-    fields.read(der::INTEGER)?;
-    let info = if fields.read(der::INTEGER).is_ok() {
-        private_key_info(&[RSA_ENCRYPTION, NULL], key)
-    } else if fields.read(der::OCTET_STRING).is_ok() {
-        let curve = fields.read(der::context_constructed(0))?;
-        private_key_info(&[EC_PUBLIC_KEY, curve], key)
-    } else {
-        Secret::new(key.to_vec())
-    };
+    let info = to_private_key_info(key)?;
     let key = PKey::from_pkcs8(info.expose()).map_err(|_| Unusable::Malformed)?;
     match (key.algorithm(), key.to_pkcs8(), key.to_spki()) {
         (Some(Algorithm::Rsa(_) | Algorithm::Ec(_)), Ok(private), Ok(public)) => {
@@ -73,6 +62,18 @@ pub fn read(key: &[u8]) -> Result<KeyPair, Unusable> {
         }
         _ => Err(Unusable::Malformed),
     }
+}
+
+/// Reads an RSA key in the encodings of [`read`], in order to use it. It may have more than two
+/// primes, which nobody can tell from its public key.
+///
+/// # Errors
+/// [`Unusable`] if it is no such key.
+pub fn read_rsa(key: &[u8]) -> Result<PrivateKey, Unusable> {
+    let info = to_private_key_info(key)?;
+    PrivateKey::from_pkcs8(info.expose())
+        .or_else(|_| PrivateKey::from_multi_prime_pkcs8(info.expose()))
+        .map_err(|_| Unusable::Malformed)
 }
 
 /// Returns the DER EncryptedPrivateKeyInfo of a PrivateKeyInfo, under PBES2 with PBKDF2-HMAC-SHA-256
@@ -152,6 +153,24 @@ impl<'d> Encrypted<'d> {
             ciphertext: info.read(der::OCTET_STRING).ok()?,
         })
     }
+}
+
+/// Converts any encoding that [`read`] accepts to a PrivateKeyInfo.
+fn to_private_key_info(key: &[u8]) -> Result<Secret<Vec<u8>>, Unusable> {
+    let mut fields = Reader::new(der::read_one(der::SEQUENCE, key)?);
+    if fields.read(der::SEQUENCE).is_ok() && fields.read(der::OCTET_STRING).is_ok() {
+        return Err(Unusable::Encrypted);
+    }
+    fields.read(der::INTEGER)?;
+    let info = if fields.read(der::INTEGER).is_ok() {
+        private_key_info(&[RSA_ENCRYPTION, NULL], key)
+    } else if fields.read(der::OCTET_STRING).is_ok() {
+        let curve = fields.read(der::context_constructed(0))?;
+        private_key_info(&[EC_PUBLIC_KEY, curve], key)
+    } else {
+        Secret::new(key.to_vec())
+    };
+    Ok(info)
 }
 
 fn private_key_info(algorithm: &[&[u8]], key: &[u8]) -> Secret<Vec<u8>> {

@@ -16,6 +16,8 @@ mod tests;
 pub const BITS: std::ops::RangeInclusive<usize> = 2048..=4096;
 /// The lengths of a modulus that public keys may have, in bits.
 pub const PUBLIC_BITS: std::ops::RangeInclusive<usize> = 2048..=8192;
+/// The version of an RSAPrivateKey with more than two primes (RFC 8017 §A.1.2).
+const MULTI_PRIME_VERSION: &[u8] = &[1];
 
 /// How what is signed becomes as long as the modulus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,6 +112,8 @@ pub struct Numbers<'n> {
 pub struct PrivateKey {
     key: PKey,
     bits: usize,
+    /// The PrivateKeyInfo of a key with more than two primes, which the back end cannot encode.
+    multi_prime: Option<Secret<Vec<u8>>>,
 }
 
 impl PrivateKey {
@@ -127,7 +131,7 @@ impl PrivateKey {
             true => PKey::generate_rsa(wanted),
             false => PKey::generate_rsa_from_primes(wanted / 2),
         });
-        Ok(Self { key, bits })
+        Self::new(key, None)
     }
 
     /// The key that `der`, an unencrypted DER PrivateKeyInfo (RFC 5208 §5), holds.
@@ -135,9 +139,30 @@ impl PrivateKey {
     /// # Errors
     /// [`KeyRejected`] when it holds none, its numbers do not fit together, or its modulus is not as long as [`BITS`] says.
     pub fn from_pkcs8(der: &[u8]) -> Result<Self, KeyRejected> {
-        let key = PKey::from_pkcs8(der)?;
+        Self::new(PKey::from_pkcs8(der)?, None)
+    }
+
+    /// The key in a PrivateKeyInfo with more than two primes (RFC 8017 §3.2). The back end supports no such factors, so the
+    /// key computes with its private exponent alone.
+    pub(crate) fn from_multi_prime_pkcs8(der: &[u8]) -> Result<Self, KeyRejected> {
+        let Ok((MULTI_PRIME_VERSION, numbers)) = read_numbers(der) else {
+            return Err(KeyRejected);
+        };
+        let key = PKey::from_rsa_exponents(
+            numbers.modulus,
+            numbers.public_exponent,
+            numbers.private_exponent,
+        )?;
+        Self::new(key, Some(der.to_vec().into()))
+    }
+
+    fn new(key: PKey, multi_prime: Option<Secret<Vec<u8>>>) -> Result<Self, KeyRejected> {
         match key.algorithm() {
-            Some(Algorithm::Rsa(bits)) if BITS.contains(&bits) => Ok(Self { key, bits }),
+            Some(Algorithm::Rsa(bits)) if BITS.contains(&bits) => Ok(Self {
+                key,
+                bits,
+                multi_prime,
+            }),
             _ => Err(KeyRejected),
         }
     }
@@ -161,9 +186,12 @@ impl PrivateKey {
         Ok(key)
     }
 
-    /// The key as an unencrypted DER PrivateKeyInfo; equal keys give equal bytes.
+    /// The key as an unencrypted DER PrivateKeyInfo; equal keys with two primes give equal bytes.
     pub fn to_pkcs8(&self) -> Secret<Vec<u8>> {
-        or_abort(self.key.to_pkcs8())
+        match &self.multi_prime {
+            Some(der) => der.expose().clone().into(),
+            None => or_abort(self.key.to_pkcs8()),
+        }
     }
 
     /// The public key as a DER SubjectPublicKeyInfo (RFC 3279 §2.3.1).
@@ -316,19 +344,20 @@ pub fn show_numbers<T>(
     show: impl FnOnce(&Numbers<'_>) -> T,
 ) -> Result<T, KeyRejected> {
     read_numbers(pkcs8)
-        .map(|numbers| show(&numbers))
+        .map(|(_, numbers)| show(&numbers))
         .map_err(|NotDer| KeyRejected)
 }
 
-fn read_numbers(pkcs8: &[u8]) -> Result<Numbers<'_>, NotDer> {
+/// Returns the version and the numbers of the RSAPrivateKey in a PrivateKeyInfo.
+fn read_numbers(pkcs8: &[u8]) -> Result<(&[u8], Numbers<'_>), NotDer> {
     let mut info = Reader::new(der::read_one(der::SEQUENCE, pkcs8)?);
     info.read(der::INTEGER)?;
     info.read(der::SEQUENCE)?;
     let key = info.read(der::OCTET_STRING)?;
     let mut key = Reader::new(der::read_one(der::SEQUENCE, key)?);
-    key.read(der::INTEGER)?;
+    let version = key.read(der::INTEGER)?;
     let mut next = || key.read(der::INTEGER).map(der::magnitude);
-    Ok(Numbers {
+    let numbers = Numbers {
         modulus: next()?,
         public_exponent: next()?,
         private_exponent: next()?,
@@ -337,7 +366,8 @@ fn read_numbers(pkcs8: &[u8]) -> Result<Numbers<'_>, NotDer> {
         exponent_1: next()?,
         exponent_2: next()?,
         coefficient: next()?,
-    })
+    };
+    Ok((version, numbers))
 }
 
 /// Modulus and public exponent of `spki`, a DER SubjectPublicKeyInfo of RSA, big endian without leading zeros.

@@ -5,10 +5,11 @@ use std::ffi::c_int;
 use std::ptr::{NonNull, null, null_mut};
 
 use aws_lc_sys::{
-    BIGNUM, BN_CTX, BN_CTX_free, BN_CTX_new, BN_clear_free, BN_cmp, BN_div, BN_dup, BN_gcd,
-    BN_generate_prime_ex, BN_mod_inverse, BN_mul, BN_new, BN_primality_test, BN_set_word,
+    BIGNUM, BN_CTX, BN_CTX_free, BN_CTX_new, BN_bin2bn, BN_clear_free, BN_cmp, BN_div, BN_dup,
+    BN_gcd, BN_generate_prime_ex, BN_mod_inverse, BN_mul, BN_new, BN_primality_test, BN_set_word,
     BN_sub_word, EVP_PKEY_get0_RSA, EVP_PKEY_new, EVP_PKEY_set1_RSA, RSA, RSA_free, RSA_get0_d,
     RSA_get0_e, RSA_get0_n, RSA_get0_p, RSA_get0_q, RSA_new_private_key,
+    RSA_new_private_key_no_crt,
 };
 
 use super::{PKey, Refused, succeeded};
@@ -77,6 +78,19 @@ impl PKey {
                 q_inverse.as_ptr(),
             )
         };
+        Self::from_owned_rsa(rsa)
+    }
+
+    /// The RSA key with these big-endian numbers, whose factors are unknown. It cannot be encoded
+    /// as a private key. The back end checks each of its results with the public exponent.
+    pub(crate) fn from_rsa_exponents(n: &[u8], e: &[u8], d: &[u8]) -> Result<Self, Refused> {
+        let (n, e, d) = (Number::read(n)?, Number::read(e)?, Number::read(d)?);
+        // SAFETY: every number is alive, and copied.
+        let rsa = unsafe { RSA_new_private_key_no_crt(n.as_ptr(), e.as_ptr(), d.as_ptr()) };
+        Self::from_owned_rsa(rsa)
+    }
+
+    fn from_owned_rsa(rsa: *mut RSA) -> Result<Self, Refused> {
         let rsa = Rsa(NonNull::new(rsa).ok_or(Refused)?);
         // SAFETY: asks nothing.
         let key = Self::owned(unsafe { EVP_PKEY_new() })?;
@@ -156,6 +170,12 @@ impl Number {
     fn zero() -> Result<Self, Refused> {
         // SAFETY: asks nothing.
         NonNull::new(unsafe { BN_new() }).map(Self).ok_or(Refused)
+    }
+
+    fn read(big_endian: &[u8]) -> Result<Self, Refused> {
+        // SAFETY: reads as many bytes as it is told, and null asks for a new number.
+        let number = unsafe { BN_bin2bn(big_endian.as_ptr(), big_endian.len(), null_mut()) };
+        NonNull::new(number).map(Self).ok_or(Refused)
     }
 
     /// A copy of what `number` points to; null is refused.
