@@ -135,11 +135,11 @@ def test_every_lockout_gets_the_refusal_of_the_command(console: Console, account
     console.click("Add to group")
     console.field("Group name").fill("suspended")
     check_refused("Add to group")
-    # With the end of its sessions it would be a revocation, which is never refused.
     for verb in ("Deactivate", "Delete"):
         console.open("users/ann?tab=credentials")
         console.click(f"{verb} {ann['AccessKeyId']}")
-        console.dialog.get_by_role("checkbox").uncheck()
+        check_refused(verb, expected="If the key has leaked, say so above")
+        console.field("End the sessions that it started").uncheck()
         check_refused(verb, expected="First create another access key")
 
     # Ann now administers only through a role.
@@ -159,6 +159,20 @@ def test_every_lockout_gets_the_refusal_of_the_command(console: Console, account
     workstation(tmp_path, account, account.root).run(remedy.replace("NAME", "bob"))
     console.click("Save changes")
     refused(account.client("sts", ann).assume_role, "AccessDenied", RoleArn=role, RoleSessionName="ended")
+
+
+def test_the_last_administrator_revokes_a_key_only_by_saying_that_it_has_leaked(
+    console: Console, account: Account
+) -> None:
+    ann = account.user("ann", allow("*"))
+    console.sign_in(ann, "users/ann?tab=credentials")
+    console.click(f"Delete {ann['AccessKeyId']}", "Delete")
+    expect(console.alert).to_contain_text("This could lock out the last administrator")
+    assert len(account.iam.list_access_keys(UserName="ann")["AccessKeyMetadata"]) == 1
+    console.dialog.get_by_role("checkbox", name="This key has leaked").check()
+    console.button("Delete").click()
+    expect(console.heading).to_have_text("Sign in")
+    assert account.iam.list_access_keys(UserName="ann")["AccessKeyMetadata"] == []
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 // Sends a change. The calls of IAM that can end access go through ApplyIamChange, which has the commands' safeguards.
 
 import { call } from "./client.js";
+import { isLastAdministrator } from "./error.js";
 import { awaitsUpgrade } from "./sessions.js";
 
 /** The operations that ApplyIamChange takes. */
@@ -18,6 +19,17 @@ const UNGUARDED = "A node runs an earlier version, so open sessions and an owner
 export function guardedRequest({ operation, input }) {
   const isGuarded = GUARDED.some((pattern) => pattern.test(operation));
   return isGuarded ? { ...input, Operation: operation.slice("iam:".length) } : undefined;
+}
+
+/**
+ * Returns whether the server would refuse `change` to spare the last administrator. Any other failure counts as no.
+ * @param {Change} change
+ */
+export function wouldLockOut(change) {
+  return call("strongroom:ApplyIamChange", { ...guardedRequest(change), DryRun: true }).then(
+    () => false,
+    isLastAdministrator,
+  );
 }
 
 /**

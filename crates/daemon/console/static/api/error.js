@@ -29,13 +29,20 @@ export const isNotFound = (error) => hasCode(error, /NotFound|^NoSuch/);
 
 /** The other denials are rules of a service, whose messages have their own remedies. @param {unknown} error */
 export const isDeniedByPolicy = (error) =>
-  hasMessage(error, /^AccessDenied/, / not authorized |^Access to KMS is not allowed/);
+  hasMessage(
+    error,
+    /^AccessDenied/,
+    / not authorized |^Access to KMS is not allowed|^You have no access to this prefix/,
+  );
 
 /** @param {unknown} error */
 export const isSealed = (error) => hasMessage(error, /^ServiceUnavailable/, /sealed/);
 
 /** @param {unknown} error */
 export const isLockout = (error) => hasMessage(error, /^MalformedPolicy/, /update the key policy/);
+
+/** @param {unknown} error */
+export const isLastAdministrator = (error) => hasMessage(error, /^Conflict/, /lock out the last administrator/);
 
 /** @param {unknown} error */
 export const isWrongMfaCode = (error) => hasMessage(error, /^AccessDenied/, /invalid MFA one time pass code/);

@@ -94,7 +94,11 @@ pub(super) async fn require_one_left(iam: &Iam<'_>, change: &Change<'_>) -> Resu
             "First create another access key, or add another administrator. If the key has leaked, \
              revoke it together with its sessions."
         }
-        None => "First add another administrator who has an access key.",
+        None => {
+            "First add another administrator who has an access key. To contain a compromised \
+             administrator now, revoke its access keys and end its sessions, or make this change \
+             with the API of IAM, which has no such check."
+        }
     };
     let message = format!("{LOCKOUT_REFUSAL}, so nothing was changed. {remedy}");
     Err(refuse_with(KmsException::Conflict, message))

@@ -1,6 +1,6 @@
 // A user's access keys and MFA devices. A new secret exists only in the dialog that shows it.
 
-import { sendChange } from "../../api/changes.js";
+import { sendChange, wouldLockOut } from "../../api/changes.js";
 import { call } from "../../api/client.js";
 import { collect, pages } from "../../api/pages.js";
 import { awaitsUpgrade } from "../../api/sessions.js";
@@ -14,6 +14,7 @@ import { h } from "../../ui/dom.js";
 import { checkbox, field, input } from "../../ui/fields.js";
 import { dateTime, relativeTime } from "../../ui/format.js";
 import { lazy, loaded } from "../../ui/loading.js";
+import { InputError } from "../../ui/problem.js";
 import { rowActions, table } from "../../ui/table.js";
 import { confirmRemoval, nameField } from "./entity.js";
 import { certificatesPanel } from "./kmip.js";
@@ -87,8 +88,18 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
     rowButton(verb, AccessKeyId, () => {
       const end = verb === "Activate" ? undefined : checkbox("End the sessions that it started", { checked: true });
       const [request, success] = [{ UserName, AccessKeyId, ...more }, `${verb}d access key ${AccessKeyId}.`];
+      const leaked = checkbox("This key has leaked, so revoke it even if no administrator remains");
+      const override = h("div", { hidden: true }, leaked.element);
       async function send() {
         if (!end?.control.checked) return void (await sendChange({ operation, input: request }));
+        // A revocation is never refused, so this keeps a slip in a routine rotation from locking everybody out.
+        if (!leaked.control.checked && (await wouldLockOut({ operation, input: request }))) {
+          override.hidden = false;
+          throw new InputError(
+            "This could lock out the last administrator",
+            "Nothing was changed. First create another access key, or add another administrator. If the key has leaked, say so above and confirm again.",
+          );
+        }
         // One call does both, because the key may be the caller's own.
         const revocation = { User: UserName, AccessKeyId, Deactivate: verb === "Deactivate" };
         const { Notes } = await call("strongroom:RevokeAccessKey", revocation).catch(async (error) => {
@@ -104,6 +115,7 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
           properties(["Access key ID", mono(AccessKeyId)], ["Last used", lazy(lastUsed(AccessKeyId))]),
           note(consequence),
           end?.element,
+          override,
           Status === "Active" &&
             Arn === session().arn &&
             notice("warning", "This is your own access key", "If you signed in with it, you lose access at once."),
