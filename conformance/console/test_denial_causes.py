@@ -102,6 +102,9 @@ def test_the_console_and_the_commands_say_that_a_share_has_ended_or_is_elsewhere
         console.open(view)
         expect(console.alert).to_contain_text(re.compile(rf"Your access from lead ended at .*\d\d:\d\d UTC\. {remedy}"))
         expect(console.button("Show reason")).to_have_count(0)
+        if "*" not in name:
+            console.go_to(name)
+            expect(console.main).to_contain_text(re.compile(f"The {kind} (alias/)?{name}Your access from lead ended"))
     check_accessible(console)
 
 

@@ -171,6 +171,8 @@ def test_go_to_offers_only_those_parameters_of_a_shared_folder_that_exist(consol
     assert denials(account) == []
     console.go_to("/shop/ur")
     expect(console.main).to_contain_text("Nothing was found")
+    console.open("parameters/%2Fshop%2Fur")
+    expect(console.alert).to_contain_text("There is no parameter /shop/ur")
 
 
 @pytest.mark.parametrize("kind", ["user", "federated"])

@@ -6,6 +6,7 @@ import {
   hasCode,
   isDenied,
   isDeniedByPolicy,
+  isLastAdministrator,
   isNotFound,
   isOutcomeUnknown,
   isSealed,
@@ -168,6 +169,16 @@ function ownCause(error, remedy) {
   return element;
 }
 
+/**
+ * Says what has become of a share of this resource, if the person has or had one.
+ * @param {OwnDenial} question
+ */
+export async function shareNotice(question) {
+  const answer = await call("strongroom:ExplainOwnDenial", question).catch(() => undefined);
+  const isShared = answer && (answer.OtherRegions.length > 0 || answer.Explanation.startsWith("Your access"));
+  return isShared && notice("warning", `The ${question.Type} ${question.Name}`, explanation(answer));
+}
+
 /** @param {Responses["strongroom:ExplainOwnDenial"]} answer */
 function explanation({ Explanation, OtherRegions }) {
   const { path, query } = route();
@@ -217,6 +228,7 @@ function describe(error) {
   if (isWrongMfaDevice(error)) return ["The MFA device is not yours", "Check the MFA device ARN."];
   if (isDenied(error) && needsApproval(error)) return ["Approval is needed"];
   if (isDenied(error)) return ["Access denied", isDeniedByPolicy(error) ? ASK_ADMINISTRATOR : undefined];
+  if (isLastAdministrator(error)) return ["An administrator must remain"];
   if (isNotFound(error)) return ["Not found", "Check the name and the Region."];
   const [, title, remedy] = CAUSES.find(([pattern]) => hasCode(error, pattern)) ?? [];
   if (title) return [title, remedy];

@@ -12,14 +12,14 @@ import { card, emptyState, notice, page } from "../ui/content.js";
 import { h } from "../ui/dom.js";
 import { humanize } from "../ui/format.js";
 import { redirect } from "../ui/loading.js";
-import { problem } from "../ui/problem.js";
+import { problem, shareNotice } from "../ui/problem.js";
 import { table } from "../ui/table.js";
 import { isPrefix } from "./access/permission.js";
 import { sharedHref } from "./access/shared.js";
 import { certificatePages } from "./certificates.js";
 import { DISK_ALIAS_PREFIX } from "./disks.js";
 import { issuerOf } from "./iam/providers.js";
-import { describeParameter } from "./parameters/parameter.js";
+import { describeParameter, sharedParameterExists } from "./parameters/parameter.js";
 
 /** @typedef {{ kind: string, address: string }} Match */
 /** @typedef {Match & { isLikely: boolean, exists: () => Promise<unknown> }} Lookup */
@@ -32,6 +32,7 @@ export async function findPage(name) {
   const here = location.hash;
   const { matches, errors } = await search(name);
   if (matches.length === 1 && errors.length === 0) return redirect(here, name, matches[0].address);
+  const causes = matches.length === 0 && (await formerShares(name));
   const guesses = [
     linkButton("Open as a key", href(["keys", keyReference(name)])),
     linkButton("Open as a secret", href(["secrets", name])),
@@ -46,9 +47,27 @@ export async function findPage(name) {
   const columns = [["Resource", ({ kind, address }) => link(`${kind} ${name}`, address)]];
   return page(
     { title: name, description: "The resources with this name." },
+    causes,
     errors.length > 0 && [notice("warning", "The search is incomplete"), problem(errors[0], button("Retry", reload))],
     (matches.length > 0 || errors.length === 0) && card(table("Matches", columns, matches, nothing)),
   );
+}
+
+/** A share that has ended, is blocked or is in another Region leads to no match. @param {string} name */
+function formerShares(name) {
+  /** @type {(OwnDenial | false)[]} */
+  const questions = [
+    !may("kms:ListKeys") && { Type: "key", Name: keyReference(name), Action: "kms:DescribeKey" },
+    !may("secretsmanager:ListSecrets") &&
+      !isOnlyShared("secret", name) && { Type: "secret", Name: name, Action: "secretsmanager:GetSecretValue" },
+    !may("ssm:DescribeParameters") &&
+      !isOnlyShared("parameter", name) && {
+        Type: "parameter",
+        Name: name.replace(/^\/?/, "/"),
+        Action: "ssm:GetParameter",
+      },
+  ];
+  return Promise.all(questions.map((question) => question && shareNotice(question)));
 }
 
 /** @param {string} name */
@@ -153,20 +172,6 @@ function lookups(name) {
       isAmong(name, "cloudwatch:ListDashboards", (list) => list.DashboardEntries.map((each) => each.DashboardName)),
     ),
   ];
-}
-
-/**
- * The person may not describe parameters, and a read would be recorded as a use of the value.
- * @param {string} path It begins with a slash.
- */
-async function sharedParameterExists(path) {
-  const given = ownAccess().Permissions.filter((held) => held.Type === "parameter");
-  const folder = given.find((held) => isPrefix(held) && path.startsWith(held.Name.slice(0, -1)));
-  if (!folder || given.some((held) => held.Name === path)) return true;
-  // This sorts just before the path, because "~" follows every character of a name.
-  const Marker = `${path.slice(0, -1)}${String.fromCharCode(path.charCodeAt(path.length - 1) - 1)}~`;
-  const { Names } = await call("strongroom:ListOwnNames", { Type: "parameter", Prefix: folder.Name, Marker });
-  return Names.includes(path);
 }
 
 /**

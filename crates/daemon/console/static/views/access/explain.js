@@ -22,11 +22,16 @@ export function explainHref({ context, ...question }) {
   return href(["explain"], question) + (pairs.size > 0 ? `&${pairs}` : "");
 }
 
+/**
+ * The server finds a secret or parameter by its name, but a key only by its whole alias.
+ * @param {{ action: string, resource?: string }} question
+ */
+function resourceName({ action, resource }) {
+  return resource && resource !== "*" && /^kms:/i.test(action) ? keyReference(resource) : resource;
+}
+
 export function explainPage() {
-  const principal = input({
-    value: parameter("principal"),
-    required: true,
-  });
+  const principal = input({ value: parameter("principal"), required: true });
   const action = input({ value: parameter("action"), required: true, placeholder: "kms:Decrypt" });
   const resource = input({ value: parameter("resource"), placeholder: "alias/name" });
   const given = [...route().query].filter(([name]) => name.startsWith(CONTEXT_PREFIX));
@@ -46,7 +51,7 @@ export function explainPage() {
       explanation({
         Principal: await principalArn(question.principal),
         Action: question.action,
-        Resource: question.resource && (question.resource === "*" ? "*" : keyReference(question.resource)),
+        Resource: resourceName(question),
         Context: toContext(question.context),
       }),
     );
@@ -68,7 +73,11 @@ export function explainPage() {
       "The name or ARN of a user or role in this account, the ARN of a session, or a service name.",
     ),
     field("Action", action),
-    field(optionalLabel("Resource"), resource, "A key ID or alias, or the ARN of any resource in this account."),
+    field(
+      optionalLabel("Resource"),
+      resource,
+      "The name of a key, secret or parameter, or the ARN of any resource in this account.",
+    ),
     h("fieldset", {}, h("legend", {}, optionalLabel("Request context")), context.element),
   ];
   return page(

@@ -2,9 +2,9 @@
 
 import { localArn } from "../../api/arn.js";
 import { call } from "../../api/client.js";
-import { isNotFound } from "../../api/error.js";
+import { ApiError, isNotFound } from "../../api/error.js";
 import { pathHref, resourceLink } from "../../app/links.js";
-import { may } from "../../app/own-access.js";
+import { isOnlyShared, may } from "../../app/own-access.js";
 import { linkButton } from "../../ui/buttons.js";
 import { copyable, mono, notice, page, panel, properties } from "../../ui/content.js";
 import { dateTime } from "../../ui/format.js";
@@ -20,7 +20,14 @@ import { folderCrumbs, pathOf } from "../secrets/folders.js";
 import { valuePanel } from "../secrets/value.js";
 import { editTagsButton, tagsPanel } from "../tags.js";
 import { parameterActions } from "./actions.js";
-import { DEFAULT_KEY_WARNING, describeParameter, parameterHref, parameterKey, readParameter } from "./parameter.js";
+import {
+  DEFAULT_KEY_WARNING,
+  describeParameter,
+  parameterHref,
+  parameterKey,
+  readParameter,
+  sharedParameterExists,
+} from "./parameter.js";
 import { versionsTab } from "./versions.js";
 
 /** @param {string} name */
@@ -29,7 +36,10 @@ export async function parameterPage(name) {
   const value = valuePanel("Parameter", () => readParameter(name));
   // Describing one parameter needs the permission to list all of them.
   if (!may("ssm:DescribeParameters") && may("ssm:GetParameter", "strongroom:ShareAccess")) {
-    return undescribedParameterPage(name, value);
+    if (!isOnlyShared("parameter", name) || (await sharedParameterExists(`/${pathOf(name)}`))) {
+      return undescribedParameterPage(name, value);
+    }
+    throw new ApiError({ code: "ParameterNotFound", message: `There is no parameter ${name} in your folder.` });
   }
   try {
     const parameter = await describeParameter(name);

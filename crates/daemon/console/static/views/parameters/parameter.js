@@ -4,9 +4,11 @@ import { call } from "../../api/client.js";
 import { ApiError, optional } from "../../api/error.js";
 import { collect, pages } from "../../api/pages.js";
 import { keyLink } from "../../app/links.js";
+import { ownAccess } from "../../app/own-access.js";
 import { href } from "../../app/router.js";
 import { muted } from "../../ui/content.js";
 import { InputError } from "../../ui/problem.js";
+import { isPrefix } from "../access/permission.js";
 
 export const DEFAULT_KEY = "alias/aws/ssm";
 export const DEFAULT_KEY_WARNING = `Everyone with ReadOnlyAccess can read values under ${DEFAULT_KEY}.`;
@@ -78,4 +80,18 @@ async function hasDefaultKey({ KeyId }) {
   if (alias) return alias === DEFAULT_KEY;
   const response = await optional(call("kms:DescribeKey", { KeyId }), /^AccessDenied|NotFound/);
   return response?.KeyMetadata.KeyManager === "AWS";
+}
+
+/**
+ * The person may not describe parameters, and a read would be recorded as a use of the value.
+ * @param {string} path It begins with a slash.
+ */
+export async function sharedParameterExists(path) {
+  const given = ownAccess().Permissions.filter((held) => held.Type === "parameter");
+  const folder = given.find((held) => isPrefix(held) && path.startsWith(held.Name.slice(0, -1)));
+  if (!folder || given.some((held) => held.Name === path)) return true;
+  // This sorts just before the path, because "~" follows every character of a name.
+  const Marker = `${path.slice(0, -1)}${String.fromCharCode(path.charCodeAt(path.length - 1) - 1)}~`;
+  const { Names } = await call("strongroom:ListOwnNames", { Type: "parameter", Prefix: folder.Name, Marker });
+  return Names.includes(path);
 }
