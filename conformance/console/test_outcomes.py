@@ -10,6 +10,7 @@ import pytest
 from authorities import Authority
 from console_page import Console
 from console_server import Account, allow
+from deployment import eventually
 from playwright.sync_api import expect
 
 
@@ -219,4 +220,35 @@ def test_signing_out_asks_before_it_discards_an_edit(console: Console, account: 
     console.choose_from_account_menu("Sign out")
     expect(console.dialog).to_contain_text("Your changes have not been saved")
     console.button("Leave").click()
+    expect(console.heading).to_have_text("Sign in")
+
+
+def test_explain_access_takes_the_name_of_a_key_secret_or_parameter(console: Console, account: Account) -> None:
+    account.key("files")
+    account.client("secretsmanager").create_secret(Name="shop/db", SecretString="x")
+    account.client("ssm").put_parameter(Name="/shop/url", Value="x", Type="String")
+    account.user("erin")
+    console.sign_in(account.root, "no/such/page")
+    for kind, name, action in [
+        ("key", "files", "kms:Decrypt"),
+        ("secret", "shop/db", "secretsmanager:GetSecretValue"),
+        ("parameter", "/shop/url", "ssm:GetParameter"),
+    ]:
+        account.access.allow("erin", kind, name)
+        console.open(f"explain?principal=erin&action={action}&resource={name}")
+        expect(console.main.get_by_text("Allowed", exact=True).first).to_be_visible()
+        expect(console.main).not_to_contain_text("Not allowed")
+
+
+def test_signing_out_asks_before_another_tab_loses_an_edit(console: Console, account: Account) -> None:
+    console.sign_in(account.root, "secrets?create")
+    console.field("Secret name").fill("shop/db")
+    other = console.new_tab()
+    # In a headless browser, every tab keeps the focus.
+    console.page.evaluate("dispatchEvent(new Event('blur'))")
+    eventually(lambda: other.page.evaluate("navigator.locks.query()")["held"])
+    other.choose_from_account_menu("Sign out")
+    expect(other.dialog).to_contain_text("Another tab has unsaved changes")
+    expect(console.field("Secret name")).to_have_value("shop/db")
+    other.button("Leave").click()
     expect(console.heading).to_have_text("Sign in")

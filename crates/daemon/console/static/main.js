@@ -7,7 +7,7 @@ import { refuseDeniedRead } from "./app/offers.js";
 import { setDefaultRegion } from "./app/router.js";
 import { createShell } from "./app/shell.js";
 import { resumeRolePage, signInPage, unavailablePage } from "./app/sign-in.js";
-import { confirmUnload, mayLeave } from "./app/unsaved.js";
+import { announceUnsaved, confirmUnload, mayLeave } from "./app/unsaved.js";
 
 /** @type {(ReturnType<typeof createShell> & { arn: string, owner: string }) | undefined} */
 let shell;
@@ -24,6 +24,7 @@ async function start() {
   setCallGuard(refuseDeniedRead);
   window.addEventListener("hashchange", (event) => mayLeave(event) && shell?.render());
   window.addEventListener("beforeunload", confirmUnload);
+  window.addEventListener("blur", announceUnsaved);
   await connect((state) => show(config, state));
 }
 

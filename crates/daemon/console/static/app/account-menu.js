@@ -11,7 +11,7 @@ import { icon } from "../ui/icons.js";
 import { mfaFields } from "./credential-fields.js";
 import { principalArn } from "./principals.js";
 import { route } from "./router.js";
-import { confirmLeaving } from "./unsaved.js";
+import { confirmLeavingEverywhere } from "./unsaved.js";
 
 export function accountMenu() {
   const { name, account, arn, sourceName } = session();
@@ -20,8 +20,9 @@ export function accountMenu() {
     properties(["Account ID", mono(account)], ["Signed in as", mono(arn)]),
     h("hr"),
     menuItem("Switch role", () => switchRole()),
-    sourceName && menuItem(`Switch back to ${sourceName}`, () => confirmLeaving(() => request({ type: "leaveRole" }))),
-    menuItem("Sign out", () => confirmLeaving(() => request({ type: "signOut" }))),
+    sourceName &&
+      menuItem(`Switch back to ${sourceName}`, () => confirmLeavingEverywhere(() => request({ type: "leaveRole" }))),
+    menuItem("Sign out", () => confirmLeavingEverywhere(() => request({ type: "signOut" }))),
   );
 }
 

@@ -6,6 +6,8 @@ import { navigate, reload } from "./router.js";
 
 /** A dialog stays in the page for a moment after it has closed. */
 const NOT_CLOSED = ":not(dialog:not([open]) *)";
+/** A tab without the focus holds this lock while it has something to lose. */
+const UNSAVED_LOCK = "unsaved";
 
 /** Marks the form of an `input` event. @param {Event} event */
 export function markEdited({ target }) {
@@ -28,6 +30,21 @@ export function confirmLeaving(leave) {
   const warning = leaveWarning();
   if (warning) confirmDiscard("Leave this page?", warning, "Leave", leave);
   else leave();
+}
+
+/** Tells the other tabs if this one has something to lose, until it has the focus again. */
+export function announceUnsaved() {
+  if (!leaveWarning()) return;
+  const focused = new Promise((resolve) => addEventListener("focus", resolve, { once: true }));
+  navigator.locks.request(UNSAVED_LOCK, { mode: "shared" }, () => focused);
+}
+
+/** As `confirmLeaving`, for a change of the session, which all tabs share. @param {() => unknown} leave */
+export async function confirmLeavingEverywhere(leave) {
+  const { held = [] } = await navigator.locks.query();
+  if (!held.some(({ name }) => name === UNSAVED_LOCK)) return confirmLeaving(leave);
+  const warning = "Another tab has unsaved changes, or a secret that is shown only once.";
+  confirmDiscard("Leave all tabs?", [leaveWarning(), warning].filter(Boolean).join(" "), "Leave", leave);
 }
 
 export const confirmReload = () => confirmLeaving(reload);
