@@ -1,5 +1,5 @@
-//! Tracks which session keys have nothing in common with any token key. Only those are wrapped
-//! without an audit event of their own (docs/design/hsm-uses.md).
+//! Tracks which session keys are related to no token key by copying or derivation. Only those are
+//! wrapped without an audit event of their own (docs/design/hsm-uses.md).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,7 +44,7 @@ impl Object {
         self
     }
 
-    /// Whether this is a session key that is known to share no material with a token key.
+    /// Whether this is a session key with new material whose family has no token key.
     pub(crate) fn is_transient(&self) -> bool {
         let family = self.lineage.0.as_ref();
         family.is_some_and(|family| family.load(Ordering::SeqCst))
