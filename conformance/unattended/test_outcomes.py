@@ -28,6 +28,7 @@ ADMITTED = "admitted"
 SECRET = "the secret db"
 KEYS = ["the key alias/a", "the key alias/b"]
 MOVING = "alias/current"
+REGION = "eu-west-1"
 MARKER = "marker"
 # A server summarizes more than ten similar messages in a minute, and one check receives up to two.
 SIMILAR_MAX = 8
@@ -330,6 +331,26 @@ def test_sharing_a_secret_is_reported_whatever_the_state_of_its_key(world: World
     assert opened_in(later["Subject"]) == {KEYS[1], "the secret old", "the secret locked"}
 
 
+def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
+    site, secrets = world.site, world.secrets
+    replicate = partial(secrets.replicate_secret_to_regions, SecretId="db", AddReplicaRegions=[{"Region": REGION}])
+    replica = world.secret.replace("us-east-1", REGION)
+
+    def save(statement: Json) -> Call:
+        return lambda: secrets.put_resource_policy(SecretId="db", ResourcePolicy=policy(statement))
+
+    share = save(allow(READ, Principal={"AWS": OTHER}, Resource=replica))
+    share()
+    site.undo(site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", replicate))
+    site.causes("destroyed", REGION, lambda: None)
+    secrets.delete_resource_policy(SecretId="db")
+    replicate()
+    site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", share)
+    reader = client(site.server.endpoint, "secretsmanager", new_user(site, "far", READ), Config(region_name=REGION))
+    close = save(deny(READ, Principal="*", Resource=replica))
+    site.causes("unusable", f"user/far can no longer call {READ}", close, lambda: reader.get_secret_value(SecretId="db"))
+
+
 def test_any_action_is_an_opening(world: World) -> None:
     site, iam, outside = world.site, world.iam, {"AWS": OTHER}
     for action in ("RotateSecret", "TagResource", "DeleteResourcePolicy", "ReplicateSecretToRegions"):
@@ -383,7 +404,7 @@ def test_a_recent_caller_can_no_longer_assume_a_role(world: World) -> None:
     verdict = world.check(trust(world.trust()))
     assert verdict and {caller for caller, _, _ in lost_in(verdict["Subject"])} == {OUTSIDER, FRONT, "pod"}
 
-    erin = client(site.server.endpoint, "sts", new_user(site, "erin"), Config(region_name="ap-south-1"))
+    erin = client(site.server.endpoint, "sts", new_user(site, "erin"), Config(region_name=REGION))
     trust(world.trust(arn("user/erin"), arn("role/back")))()
     world.assume(erin, BACK)
     message = site.causes("unusable", BACK, trust(world.trust()))

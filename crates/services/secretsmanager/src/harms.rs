@@ -22,6 +22,7 @@ pub(crate) const POLICY_JUDGED: Declaration =
     Declaration::judged(|subject| Some(Description::undoing(former_policy(subject))));
 pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
 pub(crate) const KEY_JUDGED: Declaration = Declaration::judged(former_key);
+pub(crate) const REPLICAS_JUDGED: Declaration = Declaration::judged(removed_new_replicas);
 pub(crate) const REPLICATED_OUTSIDE: Declaration = Declaration::new(Reachable, foreign_replica);
 
 /// Tell the DeleteSecret calls of the Vault port apart in an audit record.
@@ -139,6 +140,24 @@ fn former_key(subject: &Subject<'_>) -> Option<Description> {
     let options = [("secret-id", secret.arn.as_str()), ("kms-key-id", key)];
     let undo = subject.aws("secretsmanager update-secret", &options);
     Some(Description::undoing(undo))
+}
+
+fn removed_new_replicas(subject: &Subject<'_>) -> Option<Description> {
+    let secret = former(subject)?;
+    let is_new = |region: &&str| {
+        let mut known = secret.record.replicas.iter();
+        known.all(|replica| replica.arn.split(':').nth(3) != Some(*region))
+    };
+    let wanted = Subject::items(subject.value("addReplicaRegions")).iter();
+    let regions = wanted.filter_map(|replica| replica.get("region")?.as_text());
+    let regions = Vec::from_iter(regions.filter(is_new).map(|region| format!("\"{region}\"")));
+    let list = format!("[{}]", regions.join(","));
+    let options = [
+        ("secret-id", secret.arn.as_str()),
+        ("remove-replica-regions", list.as_str()),
+    ];
+    let undo = subject.aws("secretsmanager remove-regions-from-replication", &options);
+    Some(Description::undoing((!regions.is_empty()).then_some(undo)))
 }
 
 fn foreign_replica(subject: &Subject<'_>) -> Option<Description> {

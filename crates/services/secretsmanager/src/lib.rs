@@ -62,6 +62,7 @@ mod views;
 mod writing;
 
 pub use listing::names_with_prefix;
+pub use replication::as_synchronized;
 pub use retention::{keeps_versions, writes_left};
 pub use rules::is_valid_name;
 pub use versions::{KEEP_VERSIONS_TAG, MAKE_ROOM};
@@ -130,7 +131,7 @@ table! {
     "PutResourcePolicy" json::<policies::PutResourcePolicy>, Named(SECRET) ["secretsmanager:PutResourcePolicy"], Mutation, Arn => [harms::POLICY_JUDGED, harm::ROUTINE_REACH];
     "PutSecretValue" json::<writing::PutSecretValue>, Named(SECRET) ["secretsmanager:PutSecretValue"], Mutation, Arn => [];
     "RemoveRegionsFromReplication" json::<replicas::RemoveRegionsFromReplication>, Named(SECRET) ["secretsmanager:RemoveRegionsFromReplication"], Mutation, Arn => [harms::REPLICAS_DELETED];
-    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn => [harm::ROUTINE_REACH];
+    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn => [harms::REPLICAS_JUDGED, harm::ROUTINE_REACH];
     "RestoreSecret" json::<deletion::RestoreSecret>, Named(SECRET) ["secretsmanager:RestoreSecret"], Mutation, Arn => [];
     "RotateSecret" json::<rotation::RotateSecret>, Named("the secret") ["secretsmanager:RotateSecret"], Mutation, Arn => [harm::ROUTINE_REACH];
     "StopReplicationToReplica" json::<replicas::StopReplicationToReplica>, Named(SECRET) ["secretsmanager:StopReplicationToReplica"], Mutation, Arn => [harm::ROUTINE_LOSS];

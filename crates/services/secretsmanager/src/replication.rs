@@ -55,6 +55,21 @@ pub(super) fn linked(
     Ok(replica.filter(|one| (one.record.primary.as_ref()).is_some_and(|it| it.arn == primary_arn)))
 }
 
+/// Returns `secret` with the policy and tags of its primary, if it is a replica in the same account.
+/// Such a replica gets them only in a later commit than the primary.
+pub fn as_synchronized(records: &Repository, secret: Arc<Secret>) -> Result<Arc<Secret>, Failure> {
+    let primary = match &secret.record.primary {
+        Some(link) => records.secret_with_arn(&link.arn)?,
+        None => None,
+    };
+    let Some(primary) = primary.filter(|it| it.record.account == secret.record.account) else {
+        return Ok(secret);
+    };
+    let (version, mut record) = (secret.version, secret.record.clone());
+    copy_metadata(&primary.record, &mut record);
+    Ok(Arc::new(Secret::load(Stored { version, record })?))
+}
+
 /// Returns the entry for a replica that is not added yet.
 pub(super) fn new_replica(arn: String, kms_key_id: &str) -> ReplicaRecord {
     ReplicaRecord {

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use strongroom_base::id::{AccountId, Region};
+use strongroom_core::access::authorize::documents::PolicyDocument;
 use strongroom_core::access::authorize::{Keys, Requester, secrets};
 use strongroom_core::access::needs::Needs;
 use strongroom_core::call::Call;
@@ -66,10 +67,7 @@ impl Rules {
             None => resource.region(call).clone(),
         };
         let (mut policy, mut grants, mut owner) = (None, Grants::default(), call.caller.account);
-        for document in setting
-            .requester
-            .documents(&resource.resource_ref(), PolicyType::Resource)?
-        {
+        if let Some(document) = document_of(&setting.requester, resource)? {
             let analysed = match setting.last_policy.take() {
                 Some((previous, policy)) if previous == document.text => policy,
                 _ => Arc::new(KeyPolicy::of(&document.parse()?, region.partition())),
@@ -257,4 +255,17 @@ fn by_any_path(case: &Case<'_>, period: Period, known: Known<'_>) -> Level {
         levels.fold(Level::Never, Level::or).and(is_shown)
     });
     levels.into_iter().fold(Level::Never, Level::or)
+}
+
+/// Returns the resource policy of `resource`. That of a secret need not be the stored one.
+pub(crate) fn document_of(
+    requester: &Requester<'_>,
+    resource: &Resource,
+) -> Result<Option<PolicyDocument>, Failure> {
+    match resource {
+        Resource::Secret(secret) => requester.secret_document(&**secret),
+        _ => Ok(requester
+            .documents(&resource.resource_ref(), PolicyType::Resource)?
+            .pop()),
+    }
 }

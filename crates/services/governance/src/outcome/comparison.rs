@@ -20,6 +20,7 @@ use strongroom_core::storage::scan;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::OpenConditions;
 use strongroom_service_iam::harms::trusts::{self, Trust};
+use strongroom_service_secretsmanager::as_synchronized;
 use strongroom_service_secretsmanager::records::secrets::SecretRecord;
 use strongroom_service_ssm::queries::PARAMETERS;
 use strongroom_service_ssm::records::ParameterRecord;
@@ -148,8 +149,10 @@ impl<'c> Comparison<'c> {
         arn: &str,
     ) -> Result<Option<Both<Resource>>, Unchecked> {
         self.budget.spend(READ_COST).await?;
-        let before = Resource::with_arn(&self.before.call.core.records, arn)?;
-        let after = Resource::with_arn(&self.after.call.core.records, arn)?;
+        let (before, after) = (
+            resource(self.before.call, arn)?,
+            resource(self.after.call, arn)?,
+        );
         Ok(after.map(|after| Both { before, after }))
     }
 
@@ -465,6 +468,14 @@ pub(super) fn root_call<'c>(
         nested::source(SERVICE.name),
         Input::Json(Json::Null),
     ))
+}
+
+fn resource(call: &Call<'_>, arn: &str) -> Result<Option<Resource>, Failure> {
+    let records = &call.core.records;
+    Ok(match Resource::with_arn(records, arn)? {
+        Some(Resource::Secret(secret)) => Some(Resource::Secret(as_synchronized(records, secret)?)),
+        other => other,
+    })
 }
 
 /// Returns the root, user or role with this unique ID.

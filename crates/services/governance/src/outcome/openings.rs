@@ -13,11 +13,12 @@ use strongroom_core::harm::{NAMES_SHOWN_MAX, enumerate, exposure};
 use strongroom_core::identity::documents_of;
 use strongroom_core::operation::ResourceKind;
 use strongroom_core::storage::records::GrantParty;
-use strongroom_policy::{Grammar, Listed, Policy, PolicyType, matches_pattern};
+use strongroom_policy::{Grammar, Listed, Policy, matches_pattern};
 
 use super::comparison::{Both, Comparison, Difference, Direction, resource_label};
 use super::routes::{self, Route, outsider_label};
 use super::touched::holds_any;
+use crate::access::rules::document_of;
 use crate::access::subject::{Kind, Subject, label_of};
 use crate::explain::{Resource, caller_with_id};
 
@@ -244,8 +245,7 @@ fn serves_other_accounts(
     service: &Subject,
 ) -> Result<bool, Failure> {
     let requester = Requester::of_call(call)?;
-    let documents = requester.documents(&resource.resource_ref(), PolicyType::Resource)?;
-    let Some(document) = documents.first() else {
+    let Some(document) = document_of(&requester, resource)? else {
         return Ok(false);
     };
     let (policy, own) = (document.parse()?, call.caller.account);

@@ -83,8 +83,14 @@ impl Touched {
                 .and(row.component(2))
                 .map(str::to_owned);
         }
-        if let [_, Some(secret)] = read::<SecretRecord>(row, Table::Secrets)? {
-            self.resources.insert(secret.arn());
+        if let [old, Some(new)] = read::<SecretRecord>(row, Table::Secrets)? {
+            self.resources.insert(new.arn());
+            // The replicas in the same account follow in a later commit.
+            if old.is_some_and(|old| old.policy != new.policy || old.tags != new.tags) {
+                let replicas = new.replicas.into_iter().map(|replica| replica.arn);
+                let is_own = |arn: &String| arn.split(':').nth(4) == Some(owner.as_str());
+                self.resources.extend(replicas.filter(is_own));
+            }
         }
         if let [_, Some(parameter)] = read::<ParameterRecord>(row, PARAMETERS)? {
             self.resources.insert(parameter.name.arn());

@@ -8,6 +8,7 @@ use crate::failure::{Failure, Unreadable};
 use crate::identity::{Document, Holder, Identity, PolicyName, documents_of, show};
 use crate::storage::key::{Key, KeyName};
 use crate::storage::records::PolicyKind;
+use crate::storage::secrets::SecretAttributes;
 use crate::unsealed::Core;
 
 /// A policy as the API shows it to its owner, with ARNs instead of the unique IDs of principals.
@@ -101,14 +102,31 @@ impl Requester<'_> {
             }
             ResourceRef::Shared(arn, ..) => {
                 let secret = self.core.catalog.secret_with_arn(records, arn)?;
-                let policy = secret.and_then(|secret| secret.policy_document().map(str::to_owned));
-                (format!("resource policy of {arn}"), policy, Grammar::Key)
+                return secret.map_or(Ok(None), |secret| self.secret_document(&*secret));
             }
         };
-        let Some(stored) = stored else {
+        self.shown_document(name, stored.as_deref(), grammar)
+    }
+
+    /// Returns the resource policy that `secret` has, which need not be the stored one.
+    pub fn secret_document(
+        &self,
+        secret: &dyn SecretAttributes,
+    ) -> Result<Option<PolicyDocument>, Failure> {
+        let name = format!("resource policy of {}", secret.arn());
+        self.shown_document(name, secret.policy_document(), Grammar::Key)
+    }
+
+    fn shown_document(
+        &self,
+        name: String,
+        stored: Option<&str>,
+        grammar: Grammar,
+    ) -> Result<Option<PolicyDocument>, Failure> {
+        let (records, Some(stored)) = (&self.core.records, stored) else {
             return Ok(None);
         };
-        let policy = Policy::parse_stored(&stored, grammar).map_err(|_| Unreadable)?;
+        let policy = Policy::parse_stored(stored, grammar).map_err(|_| Unreadable)?;
         let text = show(records, &policy, self.region.partition())?.to_pretty();
         Ok(Some(PolicyDocument {
             name,
