@@ -351,6 +351,23 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site.causes("unusable", f"user/far can no longer call {READ}", close, lambda: reader.get_secret_value(SecretId="db"))
 
 
+def test_a_revoked_grant_takes_access(world: World) -> None:
+    kms, key = world.kms, world.keys[KEYS[1]]
+    grant = kms.create_grant(KeyId=key, GranteePrincipal=arn(APP), Operations=["Encrypt"])["GrantId"]
+    world.access = world.probe()
+    verdict = world.check(lambda: kms.revoke_grant(KeyId=key, GrantId=grant))
+    assert verdict and lost_in(verdict["Subject"]) == {(APP, ENCRYPT, KEYS[1])}
+
+
+def test_the_log_does_not_tell_the_callers_of_another_account_apart(world: World) -> None:
+    def admit(*principals: str) -> Call:
+        statements = allow("kms:*", Principal={"AWS": ACCOUNT}), allow(ENCRYPT, Principal={"AWS": list(principals)})
+        return lambda: world.kms.put_key_policy(KeyId=world.keys[KEYS[0]], Policy=policy(*statements))
+
+    world.check(admit(OTHER))
+    world.site.causes("unusable", f": some callers of {OUTSIDER} can no", admit(f"arn:aws:iam::{OTHER}:user/eve"))
+
+
 def test_any_action_is_an_opening(world: World) -> None:
     site, iam, outside = world.site, world.iam, {"AWS": OTHER}
     for action in ("RotateSecret", "TagResource", "DeleteResourcePolicy", "ReplicateSecretToRegions"):

@@ -30,6 +30,10 @@ pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, reti
 pub(crate) const POLICY_JUDGED: Declaration = Declaration::judged(former_policy);
 pub(crate) const CREATION_JUDGED: Declaration = Declaration::judged(disabled_new_key);
 pub(crate) const GRANT_JUDGED: Declaration = Declaration::judged(revoked_grant);
+pub(crate) const REVOCATION_JUDGED: Declaration = Declaration::judged(|_| {
+    let next_step = "if the caller still needs the key, create its grant again";
+    Some(Description::advising(String::new(), next_step.to_owned()))
+});
 pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
 pub(crate) const NEW_ALIAS_JUDGED: Declaration = Declaration::judged(deleted_new_alias);
 pub(crate) const GRANTED: Declaration = Declaration::routine(Reachable, |subject| {

@@ -153,7 +153,7 @@ table! {
     "ReEncrypt" json::<encryption::ReEncrypt>, TwoKeys ["kms:ReEncryptFrom", "kms:ReEncryptTo"], Cryptographic;
     "ReplicateKey" json::<multi_region::ReplicateKey>, KeyAndAccount ["kms:ReplicateKey", "kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATION_JUDGED, harm::ROUTINE_REACH];
     "RetireGrant" json::<grants::RetireGrant>, Grant ["kms:RetireGrant"], Mutation, 50 => [harm::ROUTINE_LOSS];
-    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50 => [harm::ROUTINE_LOSS];
+    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50 => [harms::REVOCATION_JUDGED, harm::ROUTINE_LOSS];
     "RotateKeyOnDemand" json::<rotation::RotateKeyOnDemand>, OwnKey ["kms:RotateKeyOnDemand"], Mutation, KeyAsTyped, 5 => [];
     "ScheduleKeyDeletion" json::<deletion::ScheduleKeyDeletion>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation, Noted, 15 => [harms::DELETION_SCHEDULED];
     "Sign" json::<signing::Sign>, Key ["kms:Sign"], Cryptographic;

@@ -12,7 +12,7 @@ use strongroom_core::storage::repository::EntityName;
 
 use super::comparison::{Both, Comparison, Extent, subject_label};
 use super::entrance::{Entrance, issuer_of};
-use super::losses::{Found, add, callers_among, foreign_account};
+use super::losses::{Found, add, callers_among, foreign_account, foreign_label};
 use crate::access::level::one;
 use crate::access::subject::{Kind, Subject};
 
@@ -89,9 +89,9 @@ pub(super) async fn add_recent(
             };
             let mut callers = callers_among(&role.others, used, foreign);
             callers.extend(&member);
-            for caller in callers {
+            for &caller in &callers {
                 let label = match foreign {
-                    Some(account) => format!("account {account}"),
+                    Some(account) => foreign_label(account, callers.len()),
                     None => label_in(call, &caller.after),
                 };
                 role.add_loss(comparison, (caller, &label), None, found)

@@ -128,9 +128,9 @@ impl Losses {
                 };
                 let mut subjects = callers_among(&others, used, foreign);
                 subjects.extend(&member);
-                for subject in subjects {
+                for &subject in &subjects {
                     let label = match foreign {
-                        Some(account) => format!("account {account}"),
+                        Some(account) => foreign_label(account, subjects.len()),
                         None => subject_label(call.caller.account, &subject.after),
                     };
                     for action in actions_of(used, arn) {
@@ -295,6 +295,15 @@ async fn search(
 pub(super) fn foreign_account(call: &Call<'_>, used: &Use) -> Option<AccountId> {
     let account = used.principal_id.parse::<AccountId>().ok();
     account.filter(|account| *account != call.caller.account)
+}
+
+/// Names the callers of another account, which the policies divide into this many `subjects`. The
+/// log does not show which of them has called.
+pub(super) fn foreign_label(account: AccountId, subjects: usize) -> String {
+    match subjects {
+        1 => format!("account {account}"),
+        _ => format!("some callers of account {account}"),
+    }
 }
 
 /// The log does not show for which secret another account has decrypted with a touched key.
