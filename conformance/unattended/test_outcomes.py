@@ -348,7 +348,9 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", share)
     reader = client(site.server.endpoint, "secretsmanager", new_user(site, "far", READ), Config(region_name=REGION))
     close = save(deny(READ, Principal="*", Resource=replica))
-    site.causes("unusable", f"user/far can no longer call {READ}", close, lambda: reader.get_secret_value(SecretId="db"))
+    site.causes(
+        "unusable", f"user/far can no longer call {READ}", close, lambda: reader.get_secret_value(SecretId="db")
+    )
 
 
 def test_a_revoked_grant_takes_access(world: World) -> None:
@@ -366,6 +368,24 @@ def test_the_log_does_not_tell_the_callers_of_another_account_apart(world: World
 
     world.check(admit(OTHER))
     world.site.causes("unusable", f": some callers of {OUTSIDER} can no", admit(f"arn:aws:iam::{OTHER}:user/eve"))
+
+
+def test_a_reader_of_an_earlier_version_loses_its_key(world: World) -> None:
+    site, (former, current) = world.site, world.keys.values()
+    ssm, rights = site.server.connect("ssm"), ("ssm:GetParameter", DECRYPT)
+    pinned, latest = (site.server.connect("ssm", new_user(site, name, *rights)) for name in ("pinned", "latest"))
+    ssm.put_parameter(Name="/pin", Value=VALUE, Type="SecureString", KeyId=former)
+    latest.get_parameter(Name="/pin", WithDecryption=True)
+    ssm.put_parameter(Name="/pin", Value=VALUE, Type="SecureString", KeyId=current, Overwrite=True)
+    denial = deny(DECRYPT, Principal={"AWS": [arn("user/pinned"), arn("user/latest")]})
+    closed = policy(allow("kms:*", Principal={"AWS": ACCOUNT}), denial)
+    message = site.causes(
+        "unusable",
+        "user/pinned can no longer call ssm:GetParameter on the parameter /pin.",
+        lambda: world.kms.put_key_policy(KeyId=former, Policy=closed),
+        lambda: pinned.get_parameter(Name="/pin:1", WithDecryption=True),
+    )
+    assert "user/latest" not in message["Subject"]
 
 
 def test_any_action_is_an_opening(world: World) -> None:

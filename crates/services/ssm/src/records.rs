@@ -69,8 +69,9 @@ pub struct Version {
     /// Empty if it has none.
     #[n(5)]
     pub(crate) allowed_pattern: String,
+    /// The time of its write.
     #[n(6)]
-    pub(crate) written: Millis,
+    pub written: Millis,
     /// The ARN of the caller.
     #[n(7)]
     pub(crate) writer: String,

@@ -1,11 +1,12 @@
 //! The recent uses of keys, secrets and parameters, for the judgement of a change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use strongroom_audit::cloudtrail::{Filter, OutcomeFilter, Use};
 use strongroom_base::UnixMillis;
 use strongroom_core::call::Call;
 use strongroom_core::failure::Failure;
+use strongroom_core::storage::records::Millis;
 
 use super::Search;
 use crate::copies::archived;
@@ -18,7 +19,8 @@ const PAGES_MAX: usize = 8;
 
 /// The distinct successful uses in a period.
 pub struct RecentUses {
-    pub uses: Vec<Use>,
+    /// Each with its last time.
+    pub uses: BTreeMap<Use, Millis>,
     /// False if the logs lack a part of the period, or have too many events in it.
     pub is_complete: bool,
 }
@@ -61,7 +63,7 @@ pub async fn recent_uses(
         && search.pruned_before.max(lost_in_restores(call.core)) <= Some(start)
         && !archived::server_lacks_standby(call.core, start, query.end)?;
     Ok(RecentUses {
-        uses: search.uses.last.into_keys().collect(),
+        uses: search.uses.last,
         is_complete,
     })
 }

@@ -42,6 +42,7 @@ use crate::search_keys::first_alias;
 /// The cost of reading a principal or a resource with its policies, in decisions.
 pub(super) const READ_COST: usize = 8;
 const READ_SECRET: &str = "secretsmanager:GetSecretValue";
+const READ_PARAMETER: &str = "ssm:GetParameter";
 const WRITE_SECRET: &str = "secretsmanager:PutSecretValue";
 
 /// One account before and after a change.
@@ -98,18 +99,20 @@ pub(super) struct Access {
 struct Request<'r> {
     action: &'static str,
     stated: Stated<'r>,
-    scope: Scope,
+    scope: Scope<'r>,
 }
 
 /// The permissions that a [`Request`] needs.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope {
+enum Scope<'s> {
     /// Only that on the secret or parameter itself.
     WithoutKey,
     /// That on the resource, and that on the key of its current version, if it has one.
     CurrentVersion,
     /// That on the secret, and that on the key of its next version.
     NextVersion,
+    /// That on the resource, and that on the keys of an earlier version that has this one.
+    VersionUnder(&'s str),
 }
 
 impl<'c> Comparison<'c> {
@@ -272,12 +275,6 @@ impl<'c> Comparison<'c> {
         action: &'static str,
         stated: Stated<'_>,
     ) -> Result<Option<Difference>, Unchecked> {
-        let before = subject.before.as_ref().zip(resource.before.as_ref());
-        let mut wide = (&mut self.before, before);
-        let mut narrow = (&mut self.after, Some((&subject.after, &resource.after)));
-        if direction == Direction::Gain {
-            std::mem::swap(&mut wide, &mut narrow);
-        }
         // A permission is a gain even while the key is unusable. An older version or a replica can
         // have another key, and another account can open its own key unnoticed.
         let counts_alone =
@@ -287,7 +284,52 @@ impl<'c> Comparison<'c> {
             Some(Scope::CurrentVersion),
             (action == READ_SECRET).then_some(Scope::NextVersion),
         ];
-        for scope in scopes.into_iter().flatten() {
+        self.compare(direction, (subject, resource), action, stated, &scopes)
+            .await
+    }
+
+    /// Returns whether `key` protects earlier versions of `resource`, but not the current one.
+    pub(super) fn is_former_key(
+        &mut self,
+        resource: &Resource,
+        key: &str,
+    ) -> Result<bool, Failure> {
+        let action = match resource {
+            Resource::Secret(_) => READ_SECRET,
+            _ => READ_PARAMETER,
+        };
+        let need = skip_damage(self.after.need(resource, action))?.flatten();
+        Ok(need.is_some_and(|need| version_under(&need, key).is_some_and(|index| index > 0)))
+    }
+
+    /// Compares the reads of an earlier version of a resource, which is encrypted under `key`.
+    pub(super) async fn loss_under(
+        &mut self,
+        key: &str,
+        parties: (&Both<Subject>, &Both<Resource>),
+        action: &'static str,
+    ) -> Result<Option<Difference>, Unchecked> {
+        let scopes = [Some(Scope::VersionUnder(key))];
+        self.compare(Direction::Loss, parties, action, &|_| None, &scopes)
+            .await
+    }
+
+    /// Returns the difference in the first of `scopes` that has one.
+    async fn compare(
+        &mut self,
+        direction: Direction,
+        (subject, resource): (&Both<Subject>, &Both<Resource>),
+        action: &'static str,
+        stated: Stated<'_>,
+        scopes: &[Option<Scope<'_>>],
+    ) -> Result<Option<Difference>, Unchecked> {
+        let before = subject.before.as_ref().zip(resource.before.as_ref());
+        let mut wide = (&mut self.before, before);
+        let mut narrow = (&mut self.after, Some((&subject.after, &resource.after)));
+        if direction == Direction::Gain {
+            std::mem::swap(&mut wide, &mut narrow);
+        }
+        for &scope in scopes.iter().flatten() {
             let request = Request {
                 action,
                 stated,
@@ -399,6 +441,12 @@ impl Request<'_> {
             Scope::WithoutKey => None,
             Scope::CurrentVersion => key_need(evaluator, resource, self.action, false)?,
             Scope::NextVersion => key_need(evaluator, resource, self.action, true)?,
+            Scope::VersionUnder(key) => {
+                let need = skip_damage(evaluator.need(resource, self.action))?.flatten();
+                need.map(|need| {
+                    of_version(&need, version_under(&need, key).unwrap_or(0), need.action)
+                })
+            }
         };
         let level = match need {
             Some(need) => {
@@ -437,17 +485,31 @@ fn key_need(
     action: &'static str,
     is_for_next: bool,
 ) -> Result<Option<KeyNeed>, Failure> {
-    let of_first = |need: &KeyNeed, action| KeyNeed {
-        varying: need.varying,
-        ..KeyNeed::new(action, need.versions.first().cloned(), need.context.clone())
-    };
     // A snapshot lacks the values of a secret that have been deleted since. The key of the next
     // version then stands in for theirs.
     if !is_for_next && let Some(need) = skip_damage(evaluator.need(resource, action))? {
-        return Ok(need.map(|need| of_first(&need, need.action)));
+        return Ok(need.map(|need| of_version(&need, 0, need.action)));
     }
     let need = evaluator.need(resource, WRITE_SECRET)?;
-    Ok(need.map(|need| of_first(&need, "kms:Decrypt")))
+    Ok(need.map(|need| of_version(&need, 0, "kms:Decrypt")))
+}
+
+/// Returns the place in `need` of the first version that has `key`.
+fn version_under(need: &KeyNeed, key: &str) -> Option<usize> {
+    let mut versions = need.versions.iter();
+    versions.position(|keys| keys.iter().any(|known| known == key))
+}
+
+/// Returns the need for `action` on the keys of the version at `index` in `need`.
+fn of_version(need: &KeyNeed, index: usize, action: &'static str) -> KeyNeed {
+    KeyNeed {
+        varying: need.varying,
+        ..KeyNeed::new(
+            action,
+            need.versions.get(index).cloned(),
+            need.context.clone(),
+        )
+    }
 }
 
 /// Returns a call by the root of `account`, for the evaluator and the search of the log. It is

@@ -16,11 +16,13 @@ use strongroom_core::harm::reach::Unchecked;
 use strongroom_core::harm::statements::may_allow_less;
 use strongroom_core::harm::{NAMES_SHOWN_MAX, enumerate};
 use strongroom_core::identity::documents_of_group;
-use strongroom_core::storage::records::{GroupRecord, RoleRecord, UserRecord};
+use strongroom_core::storage::records::{GroupRecord, Millis, RoleRecord, UserRecord};
 use strongroom_core::storage::repository::EntityName;
 use strongroom_core::unsealed::Core;
 use strongroom_policy::{Grammar, Policy};
 use strongroom_service_cloudtrail::search::{RecentUses, recent_uses};
+use strongroom_service_ssm::name::ParameterName;
+use strongroom_service_ssm::queries::parameter;
 use strongroom_store::Table;
 
 use super::assumptions;
@@ -38,6 +40,7 @@ const RECENT_DAYS: i64 = 7;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// Up to this number of principals, the log is searched for each. Otherwise it is read whole.
 const SEARCHES_MAX: usize = 16;
+const DECRYPT: &str = "kms:Decrypt";
 /// Stands for the guardrail of an account that has none.
 const NO_GUARDRAIL: &str =
     r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
@@ -67,17 +70,18 @@ impl Losses {
         let is_concerned = |used: &Use| holders.is_empty() || holders.contains(&used.principal_id);
         let mut is_complete = true;
         for filter in assumptions::searches(comparison, principal_filters(&holders))? {
-            let mut found = search(log, &call.region, filter).await?;
-            found.uses.retain(is_concerned);
-            assumptions::add_recent(comparison, &found.uses, &mut self.recent).await?;
+            let found = search(log, &call.region, filter).await?;
+            let uses = Vec::from_iter(found.uses.into_keys().filter(is_concerned));
+            assumptions::add_recent(comparison, &uses, &mut self.recent).await?;
             is_complete &= found.is_complete;
         }
         for (region, filter) in searches(comparison, &holders).await? {
-            let mut found = search(log, &region, filter).await?;
-            found.uses.retain(is_concerned);
-            let reads = possible_reads(comparison, &found.uses).await?;
-            found.uses.extend(reads);
-            self.add_uses(comparison, &found.uses).await?;
+            let found = search(log, &region, filter).await?;
+            let mut uses = Vec::from_iter(found.uses.keys().cloned());
+            uses.retain(is_concerned);
+            let reads = possible_reads(comparison, &uses).await?;
+            uses.extend(reads);
+            self.add_uses(comparison, &uses, &found.uses).await?;
             if !found.is_complete {
                 self.add_everybody(comparison, &holders).await?;
                 break;
@@ -93,14 +97,15 @@ impl Losses {
         &mut self,
         comparison: &mut Comparison<'_>,
         uses: &[Use],
+        times: &BTreeMap<Use, Millis>,
     ) -> Result<(), Unchecked> {
         let (call, touched) = (comparison.after.call, comparison.touched);
+        let is_on_touched = |used: &Use| touched.resources.contains(&used.resource);
         let mut by_resource: BTreeMap<&str, Vec<&Use>> = BTreeMap::new();
         for used in uses {
             let arn = match &used.through {
                 None => &used.resource,
-                Some(served) if touched.resources.contains(&used.resource) => served,
-                // The call on the secret or parameter has an event of its own.
+                Some(served) if is_on_touched(used) || used.action == DECRYPT => served,
                 Some(_) => continue,
             };
             by_resource.entry(arn).or_default().push(used);
@@ -110,7 +115,20 @@ impl Losses {
                 continue;
             };
             let others = comparison.others(&resource).await?;
+            let current_since = current_since(call, &resource.after)?;
             for used in uses {
+                // A caller who has used another key since then reads an earlier version.
+                let is_late = times.get(used).zip(current_since);
+                let is_late = is_late.is_some_and(|(time, since)| *time > since);
+                let former_key = (is_late
+                    && used.action == DECRYPT
+                    && used.through.is_some()
+                    && comparison.is_former_key(&resource.after, &used.resource)?)
+                .then_some(used.resource.as_str());
+                // The call on the secret or parameter has an event of its own.
+                if used.through.is_some() && former_key.is_none() && !is_on_touched(used) {
+                    continue;
+                }
                 let foreign = foreign_account(call, used);
                 let member = match foreign {
                     Some(_) => None,
@@ -135,8 +153,15 @@ impl Losses {
                     };
                     for action in actions_of(used, arn) {
                         let parties = (subject, &resource);
-                        let loss = comparison.difference(Direction::Loss, parties, action, &stated);
-                        if let Some(loss) = loss.await? {
+                        let loss = match former_key {
+                            Some(key) => comparison.loss_under(key, parties, action).await?,
+                            None => {
+                                comparison
+                                    .difference(Direction::Loss, parties, action, &stated)
+                                    .await?
+                            }
+                        };
+                        if let Some(loss) = loss {
                             add(&mut self.recent, (loss.extent, arn), &label, action);
                         }
                     }
@@ -285,10 +310,24 @@ async fn search(
     Ok(found.unwrap_or_else(|failure| {
         log_failure(&failure, "", call.op.name);
         RecentUses {
-            uses: Vec::new(),
+            uses: BTreeMap::new(),
             is_complete: false,
         }
     }))
+}
+
+/// Returns when the current version of a secret or parameter was written.
+fn current_since(call: &Call<'_>, resource: &Resource) -> Result<Option<Millis>, Failure> {
+    if let Resource::Secret(secret) = resource {
+        let current = secret.record.labelled("AWSCURRENT");
+        let version = current.and_then(|id| secret.record.version(id));
+        return Ok(version.map(|version| version.created));
+    }
+    let Some(name) = ParameterName::of_arn(resource.arn()) else {
+        return Ok(None);
+    };
+    let found = parameter(&call.core.records, &name)?;
+    Ok(found.map(|found| found.record.latest.written))
 }
 
 /// Returns the account that has made the call `used`, unless it is that of `call`.
@@ -315,7 +354,7 @@ async fn possible_reads(
     let (call, touched) = (comparison.after.call, comparison.touched);
     let mut decryptions = uses.to_vec();
     decryptions.retain(|used| {
-        used.action == "kms:Decrypt"
+        used.action == DECRYPT
             && touched.resources.contains(&used.resource)
             && foreign_account(call, used).is_some()
     });
@@ -362,7 +401,7 @@ fn actions_of(used: &Use, arn: &str) -> Vec<&'static str> {
         let (_, operation) = action.split_once(':').unwrap_or_default();
         match (&used.through, used.action.as_str()) {
             (None, called) => called == *action,
-            (Some(_), "kms:Decrypt") => operation.starts_with("Get"),
+            (Some(_), DECRYPT) => operation.starts_with("Get"),
             (Some(_), _) => matches!(operation, "PutParameter" | "PutSecretValue"),
         }
     };
