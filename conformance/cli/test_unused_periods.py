@@ -128,6 +128,18 @@ def test_advice_spares_the_key_to_which_an_alias_moves_before_it_runs(me: Workst
     assert sorted(levels) == [*((False, level) for level in left), (True, "use")]
 
 
+def test_the_key_to_which_a_secret_has_moved_gets_no_advice(me: Workstation) -> None:
+    secrets, reading = me.client("secretsmanager"), policy(allow("secretsmanager:GetSecretValue"))
+    run(me, "user add app", *(f"key create --alias {name}" for name in ("old", "new", "idle")))
+    secrets.create_secret(Name="db", SecretString="a", KmsKeyId="alias/old")
+    me.client("iam").put_user_policy(UserName="app", PolicyName="read", PolicyDocument=reading)
+    run(me, "allow app --key old --key new --key idle --decrypt-only")
+    since = start_period()
+    me.run("secret get db", **settings(me))
+    secrets.update_secret(SecretId="db", KmsKeyId="alias/new", SecretString="b")
+    assert {name for name in review(me, since)[0] if name.startswith("key ")} == {"key alias/idle (decrypt-only)"}
+
+
 def test_a_wrong_clock_makes_no_permission_old(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = MovedClock(tmp_path)
     monkeypatch.setenv("STRONGROOM", clock.program)

@@ -14,8 +14,9 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
+use strongroom_core::access::needs::Needs;
 use strongroom_core::call::Call;
-use strongroom_core::failure::Failure;
+use strongroom_core::failure::{Failure, skip_damage};
 use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudtrail::search;
 
@@ -278,6 +279,14 @@ impl Review {
             return Ok(());
         }
         self.add_need(call, used, (action, resource), through)?;
+        // The secret or parameter may have moved to another key, which the next call needs.
+        if let Some(arn) = through {
+            for key in latest_keys(call, needs, arn)? {
+                if key != resource {
+                    self.add_need(call, used, (action, key.as_str()), through)?;
+                }
+            }
+        }
         if is_change(call, action) {
             for entry in self.of_caller(id) {
                 entry.spare_for_change(call, (action, resource))?;
@@ -336,6 +345,19 @@ impl Review {
         }
         Ok(())
     }
+}
+
+/// Returns the keys of the current and of the next version of the secret or parameter `arn`.
+fn latest_keys(call: &Call<'_>, needs: &Needs, arn: &str) -> Result<BTreeSet<String>, Failure> {
+    let mut keys = BTreeSet::new();
+    for &action in needs.actions {
+        let need = skip_damage((needs.key_need)(&call.core.records, arn, action))?.flatten();
+        keys.extend(
+            need.and_then(|need| need.versions.into_iter().next())
+                .unwrap_or_default(),
+        );
+    }
+    Ok(keys)
 }
 
 fn is_change(call: &Call<'_>, action: &str) -> bool {
