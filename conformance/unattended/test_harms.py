@@ -422,10 +422,10 @@ def test_the_commands_of_an_operator(site: Site) -> None:
         add = ["provider", "add", "--issuer", f"https://{issuer.host}", "--audience", "app", "--keys", "keys.json"]
         site.causes("reachable", issuer.host, lambda: site.server.command(*add))
         site.causes("unusable", issuer.host, lambda: site.server.command("provider", "remove", issuer.host, "--yes"))
-    guardrail, account = ["account", "guardrail"], ["--account", ACCOUNT]
+    guardrail = ["account", "guardrail", "set", "--account", ACCOUNT]
     (site.server.folder / "guardrail.json").write_text(policy(allow("*")))
-    site.causes("unusable", "guardrail", lambda: site.server.command(*guardrail, "set", *account, "guardrail.json"))
-    site.causes("reachable", "guardrail", lambda: site.server.command(*guardrail, "remove", *account))
+    first = site.causes("unusable", "guardrail", lambda: site.server.command(*guardrail, "guardrail.json"))
+    site.causes("reachable", "guardrail", lambda: site.undo(first))
     site.check_routes("governance")
 
 

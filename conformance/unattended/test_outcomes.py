@@ -437,14 +437,14 @@ def test_a_recent_caller_can_no_longer_assume_a_role(world: World) -> None:
 
     world.check(trust(world.trust(OTHER, arn(FRONT), pods="shop:*")))
     # The only pod that has called keeps the role.
-    assert not world.check(trust(world.trust(OTHER, arn(FRONT), pods="shop:job")))
-    verdict = world.check(trust(world.trust()))
+    assert not world.check(trust(world.trust(OTHER, arn(FRONT), pods="shop:j*")))
+    verdict = world.check(trust(world.trust(pods="shop:joe")))
     assert verdict and {caller for caller, _, _ in lost_in(verdict["Subject"])} == {OUTSIDER, FRONT, "pod"}
 
     erin = client(site.server.endpoint, "sts", new_user(site, "erin"), Config(region_name=REGION))
-    trust(world.trust(arn("user/erin"), arn("role/back")))()
+    trust(world.trust(arn("user/erin"), pods="shop:joe"))()
     world.assume(erin, BACK)
-    message = site.causes("unusable", BACK, trust(world.trust()))
+    message = site.causes("unusable", BACK, trust(world.trust(pods="shop:joe")))
     assert lost_in(message["Subject"]) == {("user/erin", ASSUME, BACK)}
 
 
@@ -459,9 +459,10 @@ def test_a_guardrail_is_reported_with_its_outcome(world: World) -> None:
         world.iam.put_role_policy(RoleName=role, PolicyName="work", PolicyDocument=policy(allow(ENCRYPT)))
     world.check(lambda: world.iam.update_assume_role_policy(RoleName="front", PolicyDocument=world.trust(OTHER)))
     denial = deny(ENCRYPT, ASSUME, Resource=[world.keys[KEYS[1]], arn(BACK)])
-    first = world.check(set_guardrail(denial))
-    assert first and "has a new guardrail" in first["Subject"]
-    assert lost_in(first["Subject"]) == {(FRONT, ENCRYPT, KEYS[1]), (BACK, ENCRYPT, KEYS[1]), (APP, ASSUME, BACK)}
+    first = site.causes("unusable", "has a new guardrail", set_guardrail(denial))
+    encrypting = {(caller, ENCRYPT, KEYS[1]) for caller in (FRONT, BACK, "the root user")}
+    assert lost_in(first["Subject"]) == encrypting | {(APP, ASSUME, BACK)}
+    world.access = world.probe()
     removal = world.check(lambda: site.shell(first["Undo"] + " --config server.toml"))
     assert removal and opened_in(removal["Subject"]) == {KEYS[1]}
     harmless = site.causes("unusable", "has a new guardrail", set_guardrail(deny("kms:Sign")))
@@ -481,7 +482,11 @@ def test_everybody_is_a_possible_caller_if_the_log_is_incomplete(world: World) -
     iam.add_user_to_group(GroupName="staff", UserName="idle")
     iam.update_assume_role_policy(RoleName="back", PolicyDocument=world.trust(arn("user/idle")))
     site.server.stop()
-    min((site.server.data / "audit").glob("*.log")).unlink()
+    segments = list((site.server.data / "audit").glob("*.log"))
+    site.server.start()
+    site.server.stop()
+    for segment in segments:
+        segment.unlink()
     site.server.start()
 
     def possible(change: Call) -> set[Use]:
