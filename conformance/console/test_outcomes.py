@@ -46,7 +46,7 @@ def test_the_alarm_form_previews_real_data_and_warns_of_an_alarm_that_cannot_fir
     expect(console.field("Metric name")).to_have_value("Latency")
 
 
-def test_an_alarm_s_page_follows_its_state(console: Console, account: Account) -> None:
+def test_pages_follow_the_state_of_an_alarm(console: Console, account: Account) -> None:
     cloudwatch = account.client("cloudwatch")
     cloudwatch.put_metric_alarm(**alarms.alarm("quiet", TreatMissingData="ignore"))
     console.page.clock.install()
@@ -56,6 +56,13 @@ def test_an_alarm_s_page_follows_its_state(console: Console, account: Account) -
     console.page.clock.fast_forward(10_000)
     expect(console.main.locator(".page-title")).to_contain_text("In alarm")
     expect(console.main).to_contain_text("A drill")
+    for view, state, shown in [("home", "OK", "No alarm is firing"), ("alarms", "ALARM", "In alarm")]:
+        console.open(view)
+        text = console.main.locator(".status").filter(has_text=shown)
+        assert text.count() == 0
+        cloudwatch.set_alarm_state(AlarmName="quiet", StateValue=state, StateReason="A drill")
+        console.page.clock.fast_forward(10_000)
+        expect(text).to_be_visible()
 
 
 def test_the_wizard_s_summary_follows_the_edited_policy(console: Console, account: Account) -> None:

@@ -1,10 +1,11 @@
 // Tables. A paged table requests only as much of a list as it shows, and renders cells only for visible rows.
 
+import { isDenied } from "../api/error.js";
 import { button, iconButton, rowButton } from "./buttons.js";
 import { orDash } from "./content.js";
 import { fill, h } from "./dom.js";
 import { number } from "./format.js";
-import { pausedSearch, skeleton } from "./loading.js";
+import { keepFresh, pausedSearch, skeleton } from "./loading.js";
 import { problem } from "./problem.js";
 
 /**
@@ -23,6 +24,7 @@ import { problem } from "./problem.js";
  * @property {() => number} [total] The length of the list, if the server has counted it.
  * @property {number} [pageSize]
  * @property {number} [requestsMax] Requests after which a sparse search pauses until the user continues it.
+ * @property {boolean} [isLive] Reads the list again at intervals. Its rows must be plain data.
  */
 
 export const PAGE_SIZE = 20;
@@ -110,7 +112,18 @@ export function pagedTable(options) {
     show(0);
   }
 
+  /** Reads in the background, and leaves an unchanged page as it is, so that the focus stays. */
+  async function update() {
+    if (element.ariaBusy || isDenied(list.error)) return;
+    const [mine, current] = [generation, cursor(source())];
+    while (!current.isDone && current.rows.length <= start + pageSize) await current.advance();
+    if (mine !== generation || snapshot(current) === snapshot(list)) return;
+    list = current;
+    show(start < list.rows.length ? start : 0);
+  }
+
   load();
+  if (options.isLive) keepFresh(element, update);
   return { element, refresh };
 }
 
@@ -182,6 +195,9 @@ function cursor(source) {
   };
   return list;
 }
+
+/** @param {{ rows: unknown[], isDone: boolean, error: unknown }} list */
+const snapshot = ({ rows, isDone, error }) => JSON.stringify([rows, isDone, String(error)]);
 
 /**
  * @template T

@@ -72,9 +72,9 @@ export function homePage() {
  * @param {() => AsyncGenerator<T[], T[]>} source
  * @param {Child} empty
  */
-function shortList(label, columns, source, empty) {
-  return pagedTable({ label, columns, source, empty: () => empty, pageSize: ROWS_PER_PAGE, requestsMax: STEPS_MAX })
-    .element;
+function shortList(label, columns, source, empty, { isLive = false } = {}) {
+  const limits = { pageSize: ROWS_PER_PAGE, requestsMax: STEPS_MAX };
+  return pagedTable({ label, columns, source, empty: () => empty, isLive, ...limits }).element;
 }
 
 /** @param {string} text */
@@ -121,6 +121,7 @@ function alarms() {
     ],
     () => alarmPages({ StateValue: "ALARM" }),
     allClear("No alarm is firing"),
+    { isLive: true },
   );
 }
 

@@ -124,6 +124,7 @@ export function alarmList() {
     source: () => alarmPages({ StateValue: state.value || undefined }),
     text: (alarm) => alarm.AlarmName,
     toolbar: state,
+    isLive: true,
     empty: () =>
       state.value
         ? emptyState("No alarms in this state")
