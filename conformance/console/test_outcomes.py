@@ -249,10 +249,15 @@ def test_explain_access_takes_the_name_of_a_key_secret_or_parameter(console: Con
 
 def test_signing_out_asks_before_another_tab_loses_an_edit(console: Console, account: Account) -> None:
     console.sign_in(account.root, "secrets?create")
-    console.field("Secret name").fill("shop/db")
     other = console.new_tab()
     # In a headless browser, every tab keeps the focus.
     console.page.evaluate("dispatchEvent(new Event('blur'))")
+    # What there is to lose can come and go afterwards, as with a late response.
+    console.field("Secret name").fill("discarded")
+    eventually(lambda: other.page.evaluate("navigator.locks.query()")["held"])
+    console.open("secrets?create")
+    eventually(lambda: not other.page.evaluate("navigator.locks.query()")["held"])
+    console.field("Secret name").fill("shop/db")
     eventually(lambda: other.page.evaluate("navigator.locks.query()")["held"])
     other.choose_from_account_menu("Sign out")
     expect(other.dialog).to_contain_text("Another tab has unsaved changes")

@@ -32,11 +32,30 @@ export function confirmLeaving(leave) {
   else leave();
 }
 
-/** Tells the other tabs if this one has something to lose, until it has the focus again. */
+/** Tells the other tabs whenever this one has something to lose, until it has the focus again. */
 export function announceUnsaved() {
-  if (!leaveWarning()) return;
-  const focused = new Promise((resolve) => addEventListener("focus", resolve, { once: true }));
-  navigator.locks.request(UNSAVED_LOCK, { mode: "shared" }, () => focused);
+  /** @type {PromiseWithResolvers<void> | undefined} */
+  let lock;
+  function update() {
+    if (!leaveWarning()) {
+      lock?.resolve();
+      lock = undefined;
+    } else if (!lock) {
+      lock = Promise.withResolvers();
+      const released = lock.promise;
+      navigator.locks.request(UNSAVED_LOCK, { mode: "shared" }, () => released);
+    }
+  }
+  // A late response can bring a secret, and another tab can replace the view.
+  const observer = new MutationObserver(update);
+  const attributeFilter = ["open", "data-edited", "data-leave-warning"];
+  observer.observe(document.body, { subtree: true, childList: true, attributeFilter });
+  function stop() {
+    observer.disconnect();
+    lock?.resolve();
+  }
+  addEventListener("focus", stop, { once: true });
+  update();
 }
 
 /** As `confirmLeaving`, for a change of the session, which all tabs share. @param {() => unknown} leave */
