@@ -19,6 +19,16 @@ ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
 DENY_ALL = "arn:aws:iam::aws:policy/AWSDenyAll"
 PARTNER = "arn:aws:iam::111122223333:root"
 REGIONS = ["us-east-1", "eu-west-1", "ap-south-1"]
+FAIL_NEXT_DRY_RUN = """() => {
+  const post = MessagePort.prototype.postMessage;
+  MessagePort.prototype.postMessage = function (message) {
+    const { operation, input } = message.request;
+    if (operation !== "strongroom:ApplyIamChange" || !input.DryRun) return post.call(this, message);
+    MessagePort.prototype.postMessage = post;
+    const error = { code: "NetworkError", message: "The server did not respond.", operation };
+    this.onmessage({ data: { id: message.id, error } });
+  };
+}"""
 Rows = list[tuple[str, ...]]
 
 
@@ -166,7 +176,22 @@ def test_the_last_administrator_revokes_a_key_only_by_saying_that_it_has_leaked(
 ) -> None:
     ann = account.user("ann", allow("*"))
     console.sign_in(ann, "users/ann?tab=credentials")
+    console.choose_from_account_menu("Switch role")
+    console.field("Role").fill(account.role("admin", allow("*")))
+    console.button("Switch role").click()
+    expect(console.page.locator(".identity")).to_have_text("admin")
+    console.click(f"Delete {ann['AccessKeyId']}")
+    expect(console.dialog).to_contain_text("This is your own access key")
+    console.click("Cancel")
+    console.choose_from_account_menu("Switch back to ann")
+    expect(console.page.locator(".identity")).to_have_text("ann")
+
+    console.page.evaluate(FAIL_NEXT_DRY_RUN)
     console.click(f"Delete {ann['AccessKeyId']}", "Delete")
+    expect(console.dialog).to_contain_text("This is your own access key")
+    expect(console.alert).to_contain_text("It is unknown whether an administrator would remain")
+    expect(console.dialog.get_by_role("checkbox", name="This key has leaked")).to_be_visible()
+    console.click("Delete")
     expect(console.alert).to_contain_text("This could lock out the last administrator")
     assert len(account.iam.list_access_keys(UserName="ann")["AccessKeyMetadata"]) == 1
     console.dialog.get_by_role("checkbox", name="This key has leaked").check()

@@ -1,7 +1,7 @@
 // Sends a change. The calls of IAM that can end access go through ApplyIamChange, which has the commands' safeguards.
 
 import { call } from "./client.js";
-import { isLastAdministrator } from "./error.js";
+import { isDenied, isLastAdministrator } from "./error.js";
 import { awaitsUpgrade } from "./sessions.js";
 
 /** The operations that ApplyIamChange takes. */
@@ -22,13 +22,18 @@ export function guardedRequest({ operation, input }) {
 }
 
 /**
- * Returns whether the server would refuse `change` to spare the last administrator. Any other failure counts as no.
+ * Returns whether the server would refuse `change` to spare the last administrator. A caller that may not ask, or a
+ * server that cannot be asked until its upgrade, counts as no. Other errors propagate.
  * @param {Change} change
  */
 export function wouldLockOut(change) {
   return call("strongroom:ApplyIamChange", { ...guardedRequest(change), DryRun: true }).then(
     () => false,
-    isLastAdministrator,
+    (error) => {
+      if (isLastAdministrator(error)) return true;
+      if (isDenied(error) || awaitsUpgrade(error)) return false;
+      throw error;
+    },
   );
 }
 

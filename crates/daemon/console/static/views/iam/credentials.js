@@ -81,7 +81,7 @@ async function lastUsed(AccessKeyId) {
  * @param {User} user
  * @param {{ AccessKeyId: string, Status: string }} key
  */
-function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
+function keyActions({ UserName, UserId }, { AccessKeyId, Status }) {
   /** @type {(verb: string, consequence: string, operation: Operation, more?: object) => Child} */
   const action = (verb, consequence, operation, more) =>
     may(operation) &&
@@ -92,13 +92,10 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
       const override = h("div", { hidden: true }, leaked.element);
       async function send() {
         if (!end?.control.checked) return void (await sendChange({ operation, input: request }));
-        // A revocation is never refused, so this keeps a slip in a routine rotation from locking everybody out.
-        if (!leaked.control.checked && (await wouldLockOut({ operation, input: request }))) {
+        const objection = !leaked.control.checked && (await lockoutObjection({ operation, input: request }));
+        if (objection) {
           override.hidden = false;
-          throw new InputError(
-            "This could lock out the last administrator",
-            "Nothing was changed. First create another access key, or add another administrator. If the key has leaked, say so above and confirm again.",
-          );
+          throw objection;
         }
         // One call does both, because the key may be the caller's own.
         const revocation = { User: UserName, AccessKeyId, Deactivate: verb === "Deactivate" };
@@ -117,7 +114,7 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
           end?.element,
           override,
           Status === "Active" &&
-            Arn === session().arn &&
+            UserId === session().owner &&
             notice("warning", "This is your own access key", "If you signed in with it, you lose access at once."),
         ],
         confirm: verb,
@@ -134,6 +131,29 @@ function keyActions({ UserName, Arn }, { AccessKeyId, Status }) {
         })
       : action("Activate", "Anyone who has this key can use it again.", "iam:UpdateAccessKey", { Status: "Active" }),
     action("Delete", "You cannot restore the key. If you are not sure, deactivate it first.", "iam:DeleteAccessKey"),
+  );
+}
+
+/**
+ * A revocation is never refused, so this keeps a slip in a routine rotation from locking everybody out.
+ * @param {Change} change
+ */
+function lockoutObjection(change) {
+  /** @type {(title: string, remedy: string) => InputError} */
+  const objection = (title, remedy) =>
+    new InputError(title, `Nothing was changed. ${remedy} If the key has leaked, say so above and confirm again.`);
+  return wouldLockOut(change).then(
+    (isLockout) =>
+      isLockout &&
+      objection(
+        "This could lock out the last administrator",
+        "First create another access key, or add another administrator.",
+      ),
+    (error) =>
+      objection(
+        "It is unknown whether an administrator would remain",
+        `The check failed (${error.message.replace(/\.$/, "")}). Try again.`,
+      ),
   );
 }
 
