@@ -105,6 +105,7 @@ def test_the_console_and_the_commands_say_that_a_share_has_ended_or_is_elsewhere
         if "*" not in name:
             console.go_to(name)
             expect(console.main).to_contain_text(re.compile(f"The {kind} (alias/)?{name}Your access from lead ended"))
+            expect(console.main).not_to_contain_text("Nothing was found")
     check_accessible(console)
 
 

@@ -204,6 +204,9 @@ def test_an_ownership_ends_only_with_a_choice_about_its_shares(
     read = account.client("secretsmanager", users["erin"]).get_secret_value
     if way == "delete":
         console.field("Shared permissions").select_option(label="Hand them to another owner")
+        console.field("New owner").fill("erin")
+        console.click("Delete user")
+        expect(console.alert).to_contain_text("The change cannot be made")
         console.field("New owner").fill("heir")
         console.click("Delete user")
         expect(console.flash).to_contain_text("Deleted lead")

@@ -48,6 +48,7 @@ const CAUSES = [
   [/^MalformedPolicy/, "The policy is not valid", "Correct the policy, and check that its users and roles exist."],
   [/^MfaDeviceRequired/, "An MFA device is required"],
   [/^((Entity|Parameter)?AlreadyExists|ResourceExists)/, "The name is already in use", "Choose another name."],
+  [/^Conflict/, "The change cannot be made"],
   [/^DeleteConflict/, "It is still in use", "Remove what is attached to it, and try again."],
   [
     /^InvalidAuthenticationCode/,

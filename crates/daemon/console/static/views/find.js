@@ -32,24 +32,25 @@ export async function findPage(name) {
   const here = location.hash;
   const { matches, errors } = await search(name);
   if (matches.length === 1 && errors.length === 0) return redirect(here, name, matches[0].address);
-  const causes = matches.length === 0 && (await formerShares(name));
-  const guesses = [
+  const causes = matches.length === 0 ? (await formerShares(name)).filter(Boolean) : [];
+  const guesses = h("div", { class: "actions" }, [
     linkButton("Open as a key", href(["keys", keyReference(name)])),
     linkButton("Open as a secret", href(["secrets", name])),
     linkButton("Open as a parameter", href(["parameters", name])),
-  ];
+  ]);
   const nothing = emptyState(
     "Nothing was found",
     "Enter the whole name, and check the Region. You may be allowed to read a value that you cannot look up.",
-    h("div", { class: "actions" }, guesses),
+    guesses,
   );
   /** @type {import("../ui/table.js").Column<Match>[]} */
   const columns = [["Resource", ({ kind, address }) => link(`${kind} ${name}`, address)]];
+  const result = causes.length > 0 ? guesses : card(table("Matches", columns, matches, nothing));
   return page(
     { title: name, description: "The resources with this name." },
     causes,
     errors.length > 0 && [notice("warning", "The search is incomplete"), problem(errors[0], button("Retry", reload))],
-    (matches.length > 0 || errors.length === 0) && card(table("Matches", columns, matches, nothing)),
+    (matches.length > 0 || errors.length === 0) && result,
   );
 }
 
