@@ -16,7 +16,7 @@ from unittest import mock
 import harms
 from console_server import policy
 from harms import Site
-from nodes import ACCOUNT
+from nodes import ACCOUNT, REGION
 from subscriptions import wait_for
 
 OTHER = "444455556666"
@@ -41,6 +41,7 @@ def trust(account: str) -> str:
 def fill(site: Site, principals: int) -> None:
     """Half of the principals are users, and half of the roles are for pods. Another account can assume one more."""
     site.server.settings["quotas.iam"] = {"users": principals, "roles": principals}
+    site.variables = {"AWS_REGION": REGION}
     site.server.configure()
     site.server.start()
     site.server.command("account", "create", "--id", OTHER)
@@ -97,6 +98,9 @@ def measure(sites: list[Site], principals: int) -> None:
 
 
 if __name__ == "__main__":
+    if sys.argv[3:]:
+        # A node then omits the settings that the previous release refuses.
+        os.environ["STRONGROOM_OLD"] = sys.argv[3]
     with contextlib.ExitStack() as stack:
         started = []
         for index, program in enumerate([os.environ["STRONGROOM"], *sys.argv[3:]]):
