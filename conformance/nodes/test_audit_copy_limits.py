@@ -50,7 +50,8 @@ def test_a_peer_without_room_loses_no_change_and_hides_no_gap(folder: pathlib.Pa
         assert trail_error(peer) == "AuditLogIncomplete"
 
 
-@pytest.mark.parametrize("limit", [pytest.param('max_age = "8s"', marks=pytest.mark.long), "max_bytes = 65536"])
+@pytest.mark.long
+@pytest.mark.parametrize("limit", ['max_age = "8s"', "max_bytes = 65536"])
 def test_copies_follow_the_retention(folder: pathlib.Path, limit: str) -> None:
     with cluster(folder, "ab", f"[audit]\n{limit}\n") as nodes:
         holder, node = nodes

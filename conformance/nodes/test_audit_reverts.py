@@ -110,6 +110,7 @@ def test_a_revert_is_found_when_the_only_witness_returns(folder: pathlib.Path) -
         until(lambda: delivered(history.folder), lambda found: set(history.requests) <= set(found))
 
 
+@pytest.mark.long
 def test_calls_that_only_the_trail_has_are_a_gap(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         holder, node = nodes

@@ -141,7 +141,7 @@ def test_a_server_that_starts_ahead_destroys_nothing_and_recovers(
         assert server.connect("kms", session).decrypt(CiphertextBlob=blob)["Plaintext"] == b"a"
 
 
-@pytest.mark.parametrize("is_joining", [False, True])
+@pytest.mark.parametrize("is_joining", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_follower_that_started_ahead_does_not_spread_its_time(
     nodes: Nodes, clock: MovedClock, is_joining: bool
 ) -> None:

@@ -59,6 +59,7 @@ def test_a_leader_with_a_wrong_clock_neither_leads_nor_serves(nodes: Nodes) -> N
     refused(leader.connect("kms").encrypt, "DisabledException", KeyId=key, Plaintext=b"a")
 
 
+@pytest.mark.long
 def test_of_two_nodes_the_one_whose_clock_jumped_steps_down(nodes: Nodes) -> None:
     clocks = grow_with_clocks(nodes, "ab")
     leader, [follower] = nodes.leader(), nodes.followers()

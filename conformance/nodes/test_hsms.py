@@ -84,6 +84,7 @@ def test_pkcs11_tool_signs_with_a_key_from_another_node(nodes: Nodes, zones: Zon
     assert "Signature is valid" in verified
 
 
+@pytest.mark.long
 def test_a_follower_logs_the_uses_of_its_hsm_before_it_stops(nodes: Nodes, zones: Zones) -> None:
     follower = nodes.followers()[0]
     with zones.local(follower).session("alice") as session:
@@ -247,6 +248,7 @@ def test_a_program_keeps_signing_when_any_node_dies(nodes: Nodes, zones: Zones) 
             signer.stop()
 
 
+@pytest.mark.long
 def test_a_backup_restores_a_cluster_in_other_zones(nodes: Nodes, zones: Zones) -> None:
     with zones.remote().session("alice") as session:
         key = SigningKey(session)

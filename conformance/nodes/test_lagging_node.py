@@ -130,6 +130,7 @@ def test_no_node_rejects_what_another_has_encrypted_during_a_rotation(nodes: Nod
     assert {lagging_kms.decrypt(CiphertextBlob=blob)["KeyId"] for blob in blobs} == {key}
 
 
+@pytest.mark.long
 def test_no_node_rejects_a_mac_that_another_has_made_with_a_new_version(nodes: Nodes) -> None:
     _, token = add_vault_user(nodes, "shop")
     current, _, lagging = nodes
@@ -211,6 +212,7 @@ def test_a_node_that_loses_its_lease_during_the_wait_returns_no_data_key(nodes: 
 
 
 # A wait for this lease would exceed the client's timeout.
+@pytest.mark.long
 @pytest.mark.parametrize("lagging_lease_seconds", [120])
 def test_a_node_that_restarts_without_etcd_waits_for_no_earlier_change(nodes: Nodes) -> None:
     first, restarted, lost = nodes

@@ -172,7 +172,7 @@ def test_nothing_is_served_or_migrated_without_the_backup(nodes: Nodes, monkeypa
     check(stored, node)
 
 
-@pytest.mark.parametrize("kind", ["server", "etcd"])
+@pytest.mark.parametrize("kind", ["server", pytest.param("etcd", marks=pytest.mark.long)])
 def test_a_store_of_version_1_begins_a_journal(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
     stored, node = unpack(nodes, monkeypatch, f"{PLAIN}-{kind}")
     node.settings["backup"] = {"folder": "../target"}

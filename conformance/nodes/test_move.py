@@ -48,6 +48,7 @@ def test_keys_policies_users_and_ciphertexts_survive_both_moves(nodes: Nodes) ->
     move_there_and_back(FOLDERS.parent / "4bfd892c-server.tar.gz", first, second, check)
 
 
+@pytest.mark.long
 def test_hsms_with_their_users_keys_and_backups_survive_both_moves(nodes: Nodes) -> None:
     known = json.loads((FOLDERS / "4bfd892c-server.json").read_text())
     nodes.set_secret("\n".join(known["shares"]))

@@ -53,6 +53,7 @@ def encrypt(node: Node, key: str) -> str:
     return str(node.connect("kms").encrypt(KeyId=key, Plaintext=b"x")["ResponseMetadata"]["RequestId"])
 
 
+@pytest.mark.long
 def test_a_trail_has_each_call_once_in_one_chain_of_digests(nodes: Nodes) -> None:
     [first] = nodes
     trails = first.connect("cloudtrail")

@@ -86,7 +86,7 @@ def test_the_first_use_of_a_managed_key_creates_one_key_for_all_nodes(nodes: Nod
     ("revoke", "code"),
     [
         (User.disable_key, "DisabledException"),
-        (User.delete_policy, "AccessDeniedException"),
+        pytest.param(User.delete_policy, "AccessDeniedException", marks=pytest.mark.long),
         (User.deny_in_key_policy, "AccessDeniedException"),
         (User.delete_access_key, "UnrecognizedClientException"),
     ],

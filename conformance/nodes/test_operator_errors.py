@@ -175,6 +175,7 @@ def test_altered_records_are_still_announced_after_their_repair(nodes: Nodes) ->
     node.reports("etcd_records_altered", "something other than a node")
 
 
+@pytest.mark.long
 def test_a_full_etcd_refuses_changes_and_new_stores(folder: pathlib.Path) -> None:
     with Etcd(folder / "etcd", flags=["--quota-backend-bytes=4000000"]) as etcd, Nodes(folder, etcd) as nodes:
         nodes.grow("a")

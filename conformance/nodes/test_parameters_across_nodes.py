@@ -44,6 +44,7 @@ def test_a_disabled_key_stops_the_next_read_of_a_parameter_at_every_node(nodes: 
         kms.enable_key(KeyId=key)
 
 
+@pytest.mark.long
 def test_writes_through_all_nodes_outlive_the_leader(nodes: Nodes) -> None:
     everywhere = [node.connect("ssm") for node in nodes]
     with concurrent.futures.ThreadPoolExecutor(3) as pool:

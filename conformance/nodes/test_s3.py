@@ -136,6 +136,7 @@ def test_a_disabled_key_stops_cached_bucket_keys_at_every_gateway(nodes: Nodes, 
         expect_refusal(s3, 400, "KMS.DisabledException")
 
 
+@pytest.mark.long
 def test_the_managed_key_is_created_through_any_gateway(nodes: Nodes, gateways: list[Client]) -> None:
     s3 = gateways[nodes.all.index(nodes.followers()[0])]
     bucket = new_bucket(s3)
@@ -152,6 +153,7 @@ def test_a_gateway_with_another_store_is_refused(site: Site) -> None:
     new_bucket(site.gateway(second, site.store(f"{endpoint}/")))
 
 
+@pytest.mark.long
 def test_a_folder_allows_one_gateway(site: Site) -> None:
     first, second, _ = site.nodes
     s3 = site.gateway(first, ["--folder", "objects"])

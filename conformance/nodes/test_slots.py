@@ -54,6 +54,7 @@ def test_a_node_that_is_killed_before_it_installs_a_change_does_so_when_it_retur
     assert interrupt(ordered, victim.node, "remove", 1, "hsm.seal.new")
 
 
+@pytest.mark.long
 def test_each_node_has_its_own_tpm_and_node_remove_names_its_slot(servers: list[Server], folder: pathlib.Path) -> None:
     leader, staying, leaving = by_role(servers)
     with Swtpm(folder / "one") as one, Swtpm(folder / "two") as two:
@@ -73,6 +74,7 @@ def test_each_node_has_its_own_tpm_and_node_remove_names_its_slot(servers: list[
         assert staying.restart() == own
 
 
+@pytest.mark.long
 def test_custodians_test_their_slot_on_different_nodes(tmp_path_factory: pytest.TempPathFactory) -> None:
     folder = tmp_path_factory.mktemp("held")
     alice, bob = Custodian(folder, "alice"), Custodian(folder, "bob")

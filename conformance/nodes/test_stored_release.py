@@ -32,9 +32,14 @@ from stored_access import (
 from stored_checks import check_audit_log, check_reads
 from stored_services import site
 
-# Every change opens all folders and journals, and the backups and snapshots of these commits.
+# Every change opens a folder and a journal of each stored version, and the backups and snapshots of these commits.
 QUICK_COMMITS = {"56d01280", "c308656c"}
 COMMITS = [pytest.param(commit, marks=() if commit in QUICK_COMMITS else pytest.mark.long) for commit in VERSIONS]
+NEWEST_OF_VERSION = {version: commit for commit, version in VERSIONS.items()}
+ONE_PER_VERSION = {
+    commit: pytest.param(commit, marks=() if commit == NEWEST_OF_VERSION[version] else pytest.mark.long)
+    for commit, version in VERSIONS.items()
+}
 
 
 @pytest.fixture
@@ -43,7 +48,7 @@ def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
         yield nodes
 
 
-@pytest.mark.parametrize("commit", VERSIONS)
+@pytest.mark.parametrize("commit", list(ONE_PER_VERSION.values()))
 def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     api = stored.open()
@@ -112,8 +117,8 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(
     check_audit_log(first.node, stored.known)
 
 
-@pytest.mark.parametrize("kind", ["server", "etcd"])
-@pytest.mark.parametrize("commit", [commit for commit, version in VERSIONS.items() if version > 1])
+@pytest.mark.parametrize("kind", ["server", pytest.param("etcd", marks=pytest.mark.long)])
+@pytest.mark.parametrize("commit", [ONE_PER_VERSION[commit] for commit, version in VERSIONS.items() if version > 1])
 def test_a_journal_recovers_every_resource(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str, kind: str
 ) -> None:

@@ -61,6 +61,7 @@ def test_an_etcd_snapshot_serves_its_node_and_a_new_one(name: str, unpack: Calla
     check_audit_log(first.node, stored.known)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["15d55315-server"])
 def test_keys_secrets_and_authorities_work_after_a_stop_of_five_years(
     name: str, unpack: Callable[[str], Stored]

@@ -117,7 +117,11 @@ def wait_for_archive(site: Site, node: Node) -> None:
     wait(node, lambda: any(has_end(piece) and is_stated(piece) for piece in archived(site)))
 
 
-@pytest.mark.parametrize(("site", "names"), [("folder", ""), ("bucket", ""), ("folder", "ab")], indirect=["site"])
+@pytest.mark.parametrize(
+    ("site", "names"),
+    [("folder", ""), pytest.param("bucket", "", marks=pytest.mark.long), ("folder", "ab")],
+    indirect=["site"],
+)
 def test_a_recovery_finds_and_verifies_all_but_the_last_seconds(site: Site, names: str) -> None:
     if names:
         site.etcd.start()
@@ -143,6 +147,7 @@ def test_a_recovery_finds_and_verifies_all_but_the_last_seconds(site: Site, name
             assert CONTEXT["customer"].encode() not in path.read_bytes(), path
 
 
+@pytest.mark.long
 def test_a_second_recovery_has_the_logs_of_both_earlier_servers(site: Site) -> None:
     first = site.begin(site.single("a"))
     requests = call(first, key := new_key(first))
@@ -169,6 +174,7 @@ def test_an_altered_copy_is_a_gap_and_never_a_record(site: Site) -> None:
     node.command("audit", "verify", status=1)
 
 
+@pytest.mark.long
 def test_records_of_an_outage_follow_it(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -185,6 +191,7 @@ def history_start(node: Node) -> float:
     return float(AccessApi(node.endpoint, node.nodes.root).search_events().get("HistoryStart", 0))
 
 
+@pytest.mark.long
 def test_a_moved_server_copies_its_log_before_it_is_resumed(site: Site) -> None:
     main = site.begin(site.single("a"))
     key, moved = new_key(main), move(site, main)
@@ -212,6 +219,7 @@ def test_a_recovery_with_a_clock_that_is_far_behind_expires_nothing(site: Site) 
     assert_history(node, key, requests)
 
 
+@pytest.mark.long
 def test_a_later_recovery_remembers_that_an_earlier_one_found_no_log(site: Site) -> None:
     main = site.begin(site.single("a"))
     main.command("backup", backup := str(site.folder / "manual"))
@@ -247,6 +255,7 @@ def test_a_recovery_knows_that_the_copy_was_behind(site: Site) -> None:
     assert history_start(node) >= lost
 
 
+@pytest.mark.long
 def test_a_server_on_hold_follows_the_log_of_its_original(site: Site) -> None:
     main = site.begin(site.single("a"))
     requests = call(main, key := new_key(main))
@@ -262,6 +271,7 @@ def test_a_server_on_hold_follows_the_log_of_its_original(site: Site) -> None:
     wait(node, lambda: has_each_once(listed(node), requests))
 
 
+@pytest.mark.long
 def test_a_moved_standby_continues_its_log_at_the_main_site(site: Site) -> None:
     main = site.single("a")
     clock = own_clock(main)
@@ -283,6 +293,7 @@ def test_a_moved_standby_continues_its_log_at_the_main_site(site: Site) -> None:
     assert_history(main, key, requests)
 
 
+@pytest.mark.long
 def test_a_search_of_a_past_period_knows_that_a_standby_was_cut_off(site: Site) -> None:
     main = site.single("a")
     clock = own_clock(main)
@@ -307,6 +318,7 @@ def test_a_search_of_a_past_period_knows_that_a_standby_was_cut_off(site: Site) 
     assert "A standby at another site" in str(page["IncompleteReasons"])
 
 
+@pytest.mark.long
 def test_a_promoted_standby_keeps_its_history_through_a_later_hold(site: Site) -> None:
     main = site.begin(site.single("a"))
     key, standby = new_key(main), serving(site)
@@ -323,6 +335,7 @@ def test_a_promoted_standby_keeps_its_history_through_a_later_hold(site: Site) -
     wait(standby, lambda: history_start(standby) < start + 60 * 60)
 
 
+@pytest.mark.long
 def test_the_target_mends_a_shortened_segment(site: Site) -> None:
     main = site.begin(site.single("a"))
     requests = call(main, key := new_key(main), count=200)
@@ -336,6 +349,7 @@ def test_the_target_mends_a_shortened_segment(site: Site) -> None:
     assert_history(main, key, requests)
 
 
+@pytest.mark.long
 def test_pruning_reaches_the_target(site: Site) -> None:
     main = site.begin(site.single("a"))
     pruned = call(main, key := new_key(main))

@@ -31,6 +31,7 @@ def advance(node: Node, history: History) -> None:
     wait_for_copy(node)
 
 
+@pytest.mark.long
 def test_a_restore_does_not_take_the_position_of_an_earlier_restore(site: Site, main: Node) -> None:
     history = History(main)
     advance(main, history)
@@ -72,6 +73,7 @@ def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, mai
     assert "start " not in copy.reports("audit_gap")["next_step"]
 
 
+@pytest.mark.long
 def test_a_reverted_log_that_cannot_be_replaced_at_the_start_is_replaced_later(main: Node) -> None:
     key = new_key(main)
     take_snapshot(main)
@@ -85,6 +87,7 @@ def test_a_reverted_log_that_cannot_be_replaced_at_the_start_is_replaced_later(m
     main.reports("audit_gap", FORMER_LOG)
 
 
+@pytest.mark.long
 def test_a_standby_is_not_promoted_until_its_overtaken_log_is_replaced(site: Site, main: Node) -> None:
     standby = create_standby(site.single("b"))
     main.stop()

@@ -40,7 +40,7 @@ def test_the_former_folder_names_the_new_one_until_the_server_returns(site: Site
     assert keys(site.restored("c")) == {earlier, later}
 
 
-@pytest.mark.parametrize("setting", ["prefix", "bucket"])
+@pytest.mark.parametrize("setting", ["prefix", pytest.param("bucket", marks=pytest.mark.long)])
 def test_a_former_place_in_the_same_store_names_the_new_one(site: Site, store_port: int, setting: str) -> None:
     site.use_bucket(store_port)
     main, new = site.begin(site.single("a")), f"{site.folder.name}-new"

@@ -57,7 +57,7 @@ def conditions(node: Node) -> set[str]:
     return {condition["name"] for condition in node.status()["conditions"]}
 
 
-@pytest.mark.parametrize("site", ["folder", "bucket"], indirect=True)
+@pytest.mark.parametrize("site", ["folder", pytest.param("bucket", marks=pytest.mark.long)], indirect=True)
 def test_a_server_that_recovers_by_itself_twice_loses_nothing(site: Site) -> None:
     main = site.begin(site.single("a"))
     doomed, iam = new_key(main), main.connect("iam")
@@ -104,6 +104,7 @@ def test_a_copy_beside_its_original_revokes_but_takes_no_key_even_after_both_res
     assert key_state(main, key) == "Enabled" and not list(site.target.glob("held-*"))
 
 
+@pytest.mark.long
 def test_a_recovery_with_the_machine_id_and_path_of_a_running_server_on_hold_is_a_copy(site: Site) -> None:
     main, key = idle_server(site)
     recover_unattended(main)
@@ -131,7 +132,7 @@ def test_a_copy_that_an_operator_has_restored_leaves_nothing_in_the_target_of_a_
     assert key_state(main, key) == "Enabled" and "history_forked" not in conditions(main)
 
 
-@pytest.mark.parametrize("side", ["journal", "store"])
+@pytest.mark.parametrize("side", ["journal", pytest.param("store", marks=pytest.mark.long)])
 def test_an_original_that_returns_after_a_recovery_elsewhere_serves_nothing_until_you_choose(
     site: Site, side: str
 ) -> None:
@@ -192,6 +193,7 @@ def test_no_standby_or_earlier_restore_passes_over_the_changes_of_a_hold(site: S
     wait(second_site, lambda: "DisabledException" in error_of(lambda: assert_decrypts(second_site, ciphertext)))
 
 
+@pytest.mark.long
 def test_a_restored_server_is_no_longer_ready_once_its_serving_standby_is_promoted(site: Site) -> None:
     main = site.begin(site.single("a"))
     second_site = serving(site)
@@ -232,7 +234,7 @@ def test_a_recovered_server_that_starts_without_its_target_finds_a_promotion_whe
     main.reports("superseded")
 
 
-@pytest.mark.parametrize("successor", ["original", "recovered"])
+@pytest.mark.parametrize("successor", ["original", pytest.param("recovered", marks=pytest.mark.long)])
 def test_a_recovered_server_serves_nothing_once_another_goes_on(site: Site, successor: str) -> None:
     other = site.begin(site.single("a"))
     key = new_key(other)
@@ -248,6 +250,7 @@ def test_a_recovered_server_serves_nothing_once_another_goes_on(site: Site, succ
     new_key(other)
 
 
+@pytest.mark.long
 def test_a_server_that_is_busy_on_hold_is_resumed_without_a_choice(site: Site) -> None:
     main = site.begin(site.single("a"))
     recover_unattended(main)
@@ -272,6 +275,7 @@ def test_a_server_that_is_busy_on_hold_is_resumed_without_a_choice(site: Site) -
     assert {key["KeyArn"] for page in pages for key in page["Keys"]} == created
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_resumed", [False, True])
 def test_an_original_that_was_paused_during_a_recovery_serves_nothing(site: Site, is_resumed: bool) -> None:
     main, key = idle_server(site)

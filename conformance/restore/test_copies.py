@@ -29,7 +29,9 @@ from snapshots import add_unjournaled_key, revert, take_snapshot
 from standbys import create_standby, promote
 
 
-@pytest.mark.parametrize(("site", "is_running"), [("bucket", True), ("folder", False)], indirect=["site"])
+@pytest.mark.parametrize(
+    ("site", "is_running"), [pytest.param("bucket", True, marks=pytest.mark.long), ("folder", False)], indirect=["site"]
+)
 def test_staging_with_the_settings_of_production_is_not_recovered(site: Site, is_running: bool) -> None:
     main, staging = site.begin(site.single("a")), site.single("staging")
     secret = main.connect("secretsmanager").create_secret(Name="db", SecretString="kept")["ARN"]
@@ -98,6 +100,7 @@ def test_a_forked_server_becomes_live_only_when_the_other_has_stopped(site: Site
     assert live_journals(main) == [journal(main)["name"]]
 
 
+@pytest.mark.long
 def test_a_discarded_history_has_only_copies_as_its_successors(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     recovery(staging := site.single("staging"))
@@ -110,6 +113,7 @@ def test_a_discarded_history_has_only_copies_as_its_successors(site: Site) -> No
     assert "is a copy" in staging.command("resume", "--keep", "store", "--yes")
 
 
+@pytest.mark.long
 def test_the_first_history_remains_a_copy_in_a_new_target(site: Site) -> None:
     (former := site.begin(site.single("a"))).stop()
     recovery(main := site.single("b"))
@@ -153,7 +157,7 @@ def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
     assert live_journals(moved) == live
 
 
-@pytest.mark.parametrize("loss", ["damaged record", "new target"])
+@pytest.mark.parametrize("loss", ["damaged record", pytest.param("new target", marks=pytest.mark.long)])
 def test_a_copy_remains_one_without_the_record(site: Site, loss: str) -> None:
     main = site.begin(site.single("a"))
     recovery(staging := site.single("staging"))
@@ -173,6 +177,7 @@ def test_a_copy_remains_one_without_the_record(site: Site, loss: str) -> None:
     assert live_journals(main) == live and not recovery(main, "--drill")["may_lack_keys"]
 
 
+@pytest.mark.long
 def test_a_copy_with_its_own_target_becomes_live_there_when_an_operator_says_so(site: Site) -> None:
     main = site.begin(site.single("a"))
     recovery(staging := site.single("staging"))
@@ -187,6 +192,7 @@ def test_a_copy_with_its_own_target_becomes_live_there_when_an_operator_says_so(
         assert live_journals(node) == [journal(node)["name"]]
 
 
+@pytest.mark.long
 def test_a_copy_without_a_journal_replaces_its_stopped_original(site: Site) -> None:
     main = site.begin(site.single("a"))
     recovery(copy := site.single("copy", journal="off"))
@@ -290,6 +296,7 @@ def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(s
     assert not main.status()["restrictions"]
 
 
+@pytest.mark.long
 def test_a_restored_store_warns_of_the_fork_that_it_remembers(site: Site) -> None:
     main = site.single("a", journal="off")
     site.begin(main).command("backup", "create", "saved")
@@ -333,6 +340,7 @@ def test_a_resumed_server_without_a_journal_has_a_backup_to_recover(site: Site) 
         assert "FAULT" not in successor.command("backup", "list")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("mode", ["required", "off"])
 def test_resume_says_if_the_target_lacks_the_resumed_store(site: Site, mode: str) -> None:
     site.begin(site.single("a", journal=mode)).stop()
@@ -430,7 +438,7 @@ def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_origin
     assert {new_key(main)} == keys(site.restored("b"))
 
 
-@pytest.mark.parametrize("mode", ["required", "off"])
+@pytest.mark.parametrize("mode", ["required", pytest.param("off", marks=pytest.mark.long)])
 def test_a_moved_server_begins_a_history_and_destroys_nothing_until_it_is_resumed(site: Site, mode: str) -> None:
     (main := site.begin(site.single("a", journal=mode))).stop()
     moved, before = copy_of(site, main, journal=mode), contents(site.target)

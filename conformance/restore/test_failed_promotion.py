@@ -1,10 +1,12 @@
 """A promotion that fails leaves a serving standby as it was."""
 
+import pytest
 from journal_site import Site, assert_decrypts, encrypt, journal, new_key, unwritable, wait
 from second_site import serving
 from standbys import create_standby, promote
 
 
+@pytest.mark.long
 def test_it_keeps_its_audit_log_if_it_cannot_end_the_journal_of_a_promoted_server(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby, other = serving(site), create_standby(site.single("c"))

@@ -25,7 +25,7 @@ def start_guide_s_haproxy(site: Site, main: Node, standby: Node) -> str:
     return site.start_haproxy(text.replace("bind :4599", f"bind 127.0.0.1:{port}"), port)
 
 
-@pytest.mark.parametrize("mount_point", ["missing", "empty"])
+@pytest.mark.parametrize("mount_point", [pytest.param("missing", marks=pytest.mark.long), "empty"])
 def test_it_gets_no_client_without_its_target_and_answers_none_with_it(site: Site, mount_point: str) -> None:
     (mount := site.folder / "mount").symlink_to(site.target.parent)
     main = site.begin(site.single("a", folder=str(mount / site.target.name)))

@@ -55,6 +55,7 @@ def test_request_metrics_outlast_a_restart_without_entering_the_journal(site: Si
         assert total(node, "App", "Jobs") == 10
 
 
+@pytest.mark.long
 def test_a_damaged_metric_store_is_reported_and_stops_nothing(site: Site) -> None:
     main = site.begin(site.single("a"))
     main.stop()
@@ -80,6 +81,7 @@ def test_metrics_return_from_a_manual_backup_and_from_the_base_of_a_journal(site
     assert encryptions(site.restored("b"), key) == 1
 
 
+@pytest.mark.long
 def test_a_damaged_sample_is_only_a_warning(site: Site) -> None:
     main, key = stopped_after_one_encryption(site)
     flip(main.data / "local", rows(main.data / "local", "Series"))

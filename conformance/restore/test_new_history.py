@@ -28,7 +28,9 @@ def kill_at_upload(proxy: FaultyProxy, node: Node, *parts: str) -> threading.Eve
 
 
 @pytest.mark.parametrize("upload", [("-r", "/000000000001.journal"), ("/live-",)], ids=["first file", "record"])
-@pytest.mark.parametrize("start", ["move", "resume", "promote"])
+@pytest.mark.parametrize(
+    "start", [pytest.param("move", marks=pytest.mark.long), pytest.param("resume", marks=pytest.mark.long), "promote"]
+)
 def test_a_kill_at_the_start_of_a_history_needs_no_choice(
     site: Site, proxy: FaultyProxy, start: str, upload: tuple[str, ...]
 ) -> None:
@@ -55,6 +57,7 @@ def test_a_kill_at_the_start_of_a_history_needs_no_choice(
     assert keys(site.restored("c")) == {key}
 
 
+@pytest.mark.long
 def test_keep_counts_the_backups_from_before_each_move(site: Site) -> None:
     main = site.begin(site.single("a", keep=2))
     secrets = main.connect("secretsmanager")

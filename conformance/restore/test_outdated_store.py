@@ -69,7 +69,14 @@ def choices(node: Node) -> list[str]:
     return [line for line in printed.splitlines() if line.startswith("{")]
 
 
-@pytest.mark.parametrize("replace", [new_machine_id, moved_folder, recovery_elsewhere])
+@pytest.mark.parametrize(
+    "replace",
+    [
+        pytest.param(new_machine_id, marks=pytest.mark.long),
+        pytest.param(moved_folder, marks=pytest.mark.long),
+        recovery_elsewhere,
+    ],
+)
 def test_a_replaced_store_serves_nothing_until_its_printed_remedy(
     site: Site, replace: Callable[[Site, Node], Replacement]
 ) -> None:
@@ -117,6 +124,7 @@ def forked_server(site: Site) -> tuple[Node, str]:
     return main, key
 
 
+@pytest.mark.long
 def test_a_choice_that_fails_is_not_audited(site: Site) -> None:
     main, key = forked_server(site)
     with reading_audit_log(main):
@@ -126,6 +134,7 @@ def test_a_choice_that_fails_is_not_audited(site: Site) -> None:
     assert keys(main) == {key} and len(choices(main)) == 1
 
 
+@pytest.mark.long
 def test_the_changes_of_a_test_copy_can_be_discarded(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -162,6 +171,7 @@ def test_an_original_serves_nothing_even_before_the_first_change_of_its_successo
     assert live_journals(main) == [journal(main)["name"]]
 
 
+@pytest.mark.long
 def test_keeping_the_journal_of_an_unchanged_successor_discards_the_changes_of_the_store(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, new_key(main))
@@ -182,6 +192,7 @@ def test_keeping_the_journal_of_an_unchanged_successor_discards_the_changes_of_t
     assert live_journals(main) == [journal(main)["name"]]
 
 
+@pytest.mark.long
 def test_a_test_copy_does_not_stop_its_original_if_the_live_record_is_damaged(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, key := new_key(main))
@@ -199,7 +210,7 @@ def test_a_test_copy_does_not_stop_its_original_if_the_live_record_is_damaged(si
     assert_decrypts(main, ciphertext)
 
 
-@pytest.mark.parametrize("is_reverted", [False, True])
+@pytest.mark.parametrize("is_reverted", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_read_without_the_target_does_not_keep_an_outdated_store_serving(site: Site, is_reverted: bool) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, key := new_key(main))
@@ -229,6 +240,7 @@ def test_a_read_without_the_target_does_not_keep_an_outdated_store_serving(site:
     assert key_state(main, key) == "PendingDeletion"
 
 
+@pytest.mark.long
 def test_a_server_that_has_contested_keeps_serving_after_a_restart(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, new_key(main))
@@ -245,6 +257,7 @@ def test_a_server_that_has_contested_keeps_serving_after_a_restart(site: Site) -
     assert_decrypts(main, ciphertext)
 
 
+@pytest.mark.long
 def test_keeping_a_reverted_store_without_its_target_reports_the_gap_in_the_audit_log(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -288,6 +301,7 @@ def test_the_guide_moves_a_server_to_a_bigger_disk(site: Site) -> None:
     main.command("audit", "verify")
 
 
+@pytest.mark.long
 def test_a_returning_server_cannot_displace_its_running_successor(site: Site) -> None:
     main = site.begin(site.single("a"))
     wait_for_digest_key(main)
@@ -324,6 +338,7 @@ def test_a_hold_does_not_make_an_outdated_store_serve(site: Site) -> None:
         main.reports("store_behind")
 
 
+@pytest.mark.long
 def test_a_hold_keeps_the_point_that_an_operator_chose(site: Site) -> None:
     main = site.begin(site.single("a"))
     kept = new_key(main)
@@ -363,6 +378,7 @@ def test_a_hold_keeps_a_fork(site: Site) -> None:
         main.reports("store_forked")
 
 
+@pytest.mark.long
 def test_a_revocation_on_hold_is_reported_and_doubted(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)

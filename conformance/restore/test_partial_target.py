@@ -55,7 +55,7 @@ def test_an_unreadable_record_does_not_make_a_test_copy_live(site: Site) -> None
     assert live_journals(main) == [own]
 
 
-@pytest.mark.parametrize("condition", ["superseded", "store_behind"])
+@pytest.mark.parametrize("condition", [pytest.param("superseded", marks=pytest.mark.long), "store_behind"])
 def test_an_unreadable_record_does_not_hide_a_successor(site: Site, condition: str) -> None:
     main, successor = site.begin(site.single("a")), site.single("b")
     key = new_key(main)
@@ -76,7 +76,15 @@ def test_an_unreadable_record_does_not_hide_a_successor(site: Site, condition: s
         assert not main.is_ready()
 
 
-@pytest.mark.parametrize(("fault", "has_change"), [("file", True), ("folder", True), ("lost", True), ("lost", False)])
+@pytest.mark.parametrize(
+    ("fault", "has_change"),
+    [
+        pytest.param("file", True, marks=pytest.mark.long),
+        pytest.param("folder", True, marks=pytest.mark.long),
+        ("lost", True),
+        pytest.param("lost", False, marks=pytest.mark.long),
+    ],
+)
 def test_a_woken_server_finds_its_successor_without_the_record(site: Site, fault: str, has_change: bool) -> None:
     main, successor = site.begin(site.single("a")), site.single("b")
     key = new_key(main)
@@ -101,6 +109,7 @@ def test_a_woken_server_finds_its_successor_without_the_record(site: Site, fault
         main.reports("store_behind")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_lost", [False, True])
 def test_without_the_record_a_test_copy_stops_its_original_until_that_is_chosen(site: Site, is_lost: bool) -> None:
     main = site.begin(site.single("a"))
@@ -124,6 +133,7 @@ def test_without_the_record_a_test_copy_stops_its_original_until_that_is_chosen(
     assert not recovery(main, "--drill")["may_lack_keys"]
 
 
+@pytest.mark.long
 def test_an_unreadable_record_stops_neither_the_live_journal_nor_a_recovery(site: Site) -> None:
     site.begin(site.single("a")).stop()
     recovery(main := site.single("b"))
@@ -169,6 +179,7 @@ def test_a_reverted_store_catches_up_although_the_records_cannot_be_listed(site:
         assert key_state(main, key) == "Disabled"
 
 
+@pytest.mark.long
 def test_a_clone_is_not_resumed_on_an_empty_mount_point(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     clone = copy_of(site, main)

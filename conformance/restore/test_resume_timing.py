@@ -14,6 +14,7 @@ from snapshots import add_unjournaled_key, revert, take_snapshot
 CHECK_INTERVAL_SECONDS = 5 * 60
 
 
+@pytest.mark.long
 def test_a_check_that_falls_due_during_resume_contests_only_the_held_store(site: Site, proxy: FaultyProxy) -> None:
     main, clock = site.single("a"), MovedClock(site.folder)
     main.program = clock.program

@@ -108,7 +108,15 @@ def delete_hsm_user(node: Node) -> Revocation:
 
 @pytest.mark.parametrize(
     "prepare",
-    [disable_key, tag_key, delete_access_key, add_denial, set_guardrail, delete_on_the_vault_port, delete_hsm_user],
+    [
+        disable_key,
+        pytest.param(tag_key, marks=pytest.mark.long),
+        delete_access_key,
+        pytest.param(add_denial, marks=pytest.mark.long),
+        pytest.param(set_guardrail, marks=pytest.mark.long),
+        delete_on_the_vault_port,
+        delete_hsm_user,
+    ],
 )
 def test_an_acknowledged_revocation_survives_the_loss_of_the_server(
     site: Site, proxy: FaultyProxy, prepare: Callable[[Node], Revocation]
@@ -122,7 +130,7 @@ def test_an_acknowledged_revocation_survives_the_loss_of_the_server(
     assert is_revoked(site.restored("b"))
 
 
-@pytest.mark.parametrize("prepare", [disable_key, set_guardrail])
+@pytest.mark.parametrize("prepare", [disable_key, pytest.param(set_guardrail, marks=pytest.mark.long)])
 def test_a_revocation_at_a_follower_survives_the_loss_of_all_nodes(
     site: Site, proxy: FaultyProxy, prepare: Callable[[Node], Revocation]
 ) -> None:
@@ -135,6 +143,7 @@ def test_a_revocation_at_a_follower_survives_the_loss_of_all_nodes(
     assert is_revoked(site.restored("c"))
 
 
+@pytest.mark.long
 def test_a_revocation_in_an_hsm_survives_the_loss_of_all_nodes(site: Site, proxy: FaultyProxy) -> None:
     site.etcd.start()
     first = site.begin(site.node("a"))
@@ -181,7 +190,7 @@ def test_a_promotion_beside_a_running_server_undoes_no_acknowledged_revocation(s
     assert int(tag["TagValue"]) >= acknowledged[-1]
 
 
-@pytest.mark.parametrize("site", ["folder", "bucket"], indirect=True)
+@pytest.mark.parametrize("site", ["folder", pytest.param("bucket", marks=pytest.mark.long)], indirect=True)
 def test_a_target_that_fails_or_hangs_refuses_no_revocation_and_each_is_counted(site: Site) -> None:
     main = site.begin(site.single("a"))
     kms, doomed = main.connect("kms"), [new_key(main), new_key(main)]
@@ -245,7 +254,7 @@ def test_a_revocation_without_a_copy_takes_effect_but_fails_our_commands(site: S
         assert is_refused(kms.list_keys, "AccessDeniedException")
 
 
-@pytest.mark.parametrize("is_cluster", [False, True])
+@pytest.mark.parametrize("is_cluster", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_hsms_and_the_s3_gateway_report_a_revocation_without_a_copy(site: Site, is_cluster: bool) -> None:
     site.more_configuration = '[[service]]\nprincipal = "s3.amazonaws.com"\nsocket = "s3.sock"'
     if is_cluster:

@@ -41,6 +41,7 @@ def test_a_server_is_recovered_twice_without_naming_a_journal(site: Site) -> Non
     assert "add --journal NAME" in recover(node, "--drill", "--until", "1", status=1)
 
 
+@pytest.mark.long
 def test_a_terminal_is_asked_for_the_shares_and_once_to_agree(site: Site) -> None:
     node = site.begin(site.single("a"))
     ciphertext = encrypt(node, new_key(node))
@@ -165,6 +166,7 @@ def test_a_drill_notices_the_keys_that_an_earlier_recovery_missed(site: Site) ->
     assert_in_service(other, ciphertext)
 
 
+@pytest.mark.long
 def test_a_repeated_recovery_does_not_vouch_for_an_earlier_resume(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)
@@ -204,7 +206,7 @@ def spoil(file: pathlib.Path, flaw: str) -> None:
             file.parent.symlink_to(file.parent.name)
 
 
-@pytest.mark.parametrize("flaw", ["empty", "unreadable"])
+@pytest.mark.parametrize("flaw", ["empty", pytest.param("unreadable", marks=pytest.mark.long)])
 def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) -> None:
     node = site.begin(site.single("a"))
     ciphertext = encrypt(node, new_key(node))
@@ -226,7 +228,7 @@ def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) ->
     ("history", "flaw"),
     [
         ("own", "empty"),
-        ("own", "unlisted"),
+        pytest.param("own", "unlisted", marks=pytest.mark.long),
         ("later", "unreadable"),
         ("later", "unlisted"),
         pytest.param("own", "unreadable", marks=pytest.mark.long),
@@ -267,6 +269,7 @@ def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_w
     assert "--journal NAME" in recover(node, "--drill", status=1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("tail", ["adopted", "discarded"])
 def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site, tail: str) -> None:
     new_key(main := site.begin(site.single("a")))

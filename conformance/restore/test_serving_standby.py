@@ -206,6 +206,7 @@ def test_it_stops_at_its_limit_and_serves_again_once_a_wrong_clock_is_corrected(
     wait(standby, lambda: "DisabledException" in error_of(lambda: assert_decrypts(standby, ciphertext)))
 
 
+@pytest.mark.long
 def test_it_serves_while_the_clock_of_the_main_site_is_ahead(site: Site) -> None:
     main = site.single("a")
     clock = own_clock(main)
@@ -524,7 +525,7 @@ def test_a_restart_forgets_no_revocation_that_a_full_disk_has_kept_out(site: Sit
     assert "DisabledException" in error_of(lambda: assert_decrypts(standby, ciphertext))
 
 
-@pytest.mark.parametrize("is_restarted", [False, True])
+@pytest.mark.parametrize("is_restarted", [pytest.param(False, marks=pytest.mark.long), True])
 def test_no_restart_or_promotion_revives_a_key_that_a_provider_has_withdrawn(site: Site, is_restarted: bool) -> None:
     with mock_issuer.running() as issuer:
         site.more_configuration = issuer.table(2)

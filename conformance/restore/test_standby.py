@@ -87,7 +87,7 @@ def test_a_drill_on_a_copy_of_the_target_leaves_the_main_server_alone(site: Site
     catch_up(standby, main)
 
 
-@pytest.mark.parametrize("level", [0, 1], ids=["journal", "target"])
+@pytest.mark.parametrize("level", [0, pytest.param(1, marks=pytest.mark.long)], ids=["journal", "target"])
 def test_a_dry_run_fails_if_the_standby_cannot_write_to_the_target(site: Site, level: int) -> None:
     main = site.begin(site.single("a"))
     main.stop()

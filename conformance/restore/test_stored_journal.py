@@ -16,8 +16,8 @@ Stage = tuple[Node, dict[str, Any]]
 
 # Version 0.4.0 had no branches.
 COMMITS = {"e282cf23": STAGES[:2], "c308656c": STAGES, "7b65f540": STAGES, "2d3c8a6d": STAGES}
-# Every change opens the last stage of these, whose target has the histories of the earlier ones.
-LONG = {f"{commit}-{name}" for commit in ("7b65f540", "2d3c8a6d") for name in STAGES[:-1]}
+# Every change opens one unconfirmed branch, and each last stage, whose target has the histories of the earlier ones.
+LONG = {f"{commit}-{name}" for commit, names in COMMITS.items() for name in names[:-1]} - {"c308656c-branched"}
 NAMES = [f"{commit}-{name}" for commit, names in COMMITS.items() for name in names]
 ALL = [pytest.param(name, id=name, marks=pytest.mark.long if name in LONG else ()) for name in NAMES]
 UNCONFIRMED = [stage for stage in ALL if str(stage.id).endswith("-branched")]
@@ -94,7 +94,7 @@ def test_a_journal_restores_and_resumes(stage: Stage) -> None:
     assert check_continues(node, known) != known["journal"]
 
 
-@pytest.mark.parametrize("has_outage", [False, True])
+@pytest.mark.parametrize("has_outage", [pytest.param(False, marks=pytest.mark.long), True])
 def test_an_outdated_folder_is_not_migrated_into_a_fork(
     site: Site, monkeypatch: pytest.MonkeyPatch, *, has_outage: bool
 ) -> None:

@@ -118,7 +118,7 @@ def test_a_restore_of_the_past_names_what_it_loses(site: Site) -> None:
     wait(past, lambda: not past.status()["restrictions"])
 
 
-@pytest.mark.parametrize("is_repaired", [True, False])
+@pytest.mark.parametrize("is_repaired", [pytest.param(True, marks=pytest.mark.long), False])
 def test_a_damaged_journal_keeps_a_reverted_server_closed(site: Site, is_repaired: bool) -> None:
     main = site.begin(site.single("a"))
     first = new_key(main)

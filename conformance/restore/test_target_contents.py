@@ -9,7 +9,7 @@ from journal_site import Site, destroy, keys, new_key, wait, wait_for_copy
 from recovering import lost, recover
 
 
-@pytest.mark.parametrize("is_readable", [True, False])
+@pytest.mark.parametrize("is_readable", [True, pytest.param(False, marks=pytest.mark.long)])
 def test_a_bad_file_is_reported_and_bridged(site: Site, is_readable: bool) -> None:
     main = site.begin(site.single("a"))
     created = {new_key(main) for _ in range(4)}
@@ -54,6 +54,7 @@ def test_a_damaged_backup_is_reported_without_a_journal(site: Site) -> None:
     main.ends("backup_damaged")
 
 
+@pytest.mark.long
 def test_list_and_status_create_no_backup_but_paths_do(site: Site) -> None:
     main = site.begin(site.single("a"))
     for word in ("list", "status"):
@@ -99,7 +100,7 @@ def test_a_secret_that_no_backup_has_is_listed_with_its_journal_file(site: Site)
     assert secrets.get_secret_value(SecretId=arn)["SecretString"] == "last"
 
 
-@pytest.mark.parametrize("site", ["folder", "bucket"], indirect=True)
+@pytest.mark.parametrize("site", ["folder", pytest.param("bucket", marks=pytest.mark.long)], indirect=True)
 def test_a_scheduled_backup_is_verified_by_its_name(site: Site) -> None:
     node = site.begin(site.single("a"))
     printed = node.command("backup", "verify", node.status()["backup"]["last"]["name"], "--secret-file", "../secret")
