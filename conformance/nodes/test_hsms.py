@@ -100,6 +100,7 @@ def test_a_follower_logs_the_uses_of_its_hsm_before_it_stops(nodes: Nodes, zones
     assert gaps(follower) == []
 
 
+@pytest.mark.long
 def test_concurrent_changes_reach_every_hsm_before_they_return(nodes: Nodes, zones: Zones) -> None:
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(3) as pool:
         machines = [zones.local(node) for node in nodes]
@@ -288,6 +289,7 @@ def test_backups_of_an_unchanged_cluster_share_their_content(nodes: Nodes, zones
     assert back_up() - second > size
 
 
+@pytest.mark.long
 def test_wrong_passwords_of_an_admin_wipe_one_hsm(nodes: Nodes) -> None:
     zones = Zones(nodes)
     zones.begin_everywhere()

@@ -222,6 +222,7 @@ def test_a_bucket_that_never_reached_the_store_blocks_nothing(site: Site) -> Non
     new_bucket(s3)
 
 
+@pytest.mark.long
 def test_the_first_gateway_must_hold_the_existing_buckets(site: Site) -> None:
     first, late, _ = site.nodes
     endpoint = site.new_store()

@@ -12,6 +12,7 @@ from secret_clients import await_rotation, value
 FUNCTION = f"arn:aws:lambda:{nodes.REGION}:{nodes.ACCOUNT}:function:rotate"
 
 
+@pytest.mark.long
 def test_writers_on_all_nodes_leave_exactly_one_current_version(folder: pathlib.Path) -> None:
     with nodes.running(folder) as cluster:
         writers = [secret_clients.client(cluster.root, endpoint=node.endpoint) for node in cluster]

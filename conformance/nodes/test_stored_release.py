@@ -33,7 +33,7 @@ from stored_checks import check_audit_log, check_reads
 from stored_services import site
 
 # Every change opens a folder and a journal of each stored version, and the backups and snapshots of these commits.
-QUICK_COMMITS = {"56d01280", "c308656c"}
+QUICK_COMMITS = {"56d01280"}
 COMMITS = [pytest.param(commit, marks=() if commit in QUICK_COMMITS else pytest.mark.long) for commit in VERSIONS]
 NEWEST_OF_VERSION = {version: commit for commit, version in VERSIONS.items()}
 ONE_PER_VERSION = {

@@ -29,6 +29,7 @@ def unpack(folder: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Ca
         yield unpack
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["15d55315-server"])
 def test_a_folder_keeps_its_content_and_page_tokens(name: str, unpack: Callable[[str], Stored]) -> None:
     stored = unpack(name)

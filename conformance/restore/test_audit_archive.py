@@ -203,6 +203,7 @@ def test_a_moved_server_copies_its_log_before_it_is_resumed(site: Site) -> None:
     assert_history(recovered(site, "b"), key, requests)
 
 
+@pytest.mark.long
 def test_a_recovery_with_a_clock_that_is_far_behind_expires_nothing(site: Site) -> None:
     main = site.begin(site.single("a"))
     requests = call(main, key := new_key(main))

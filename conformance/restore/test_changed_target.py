@@ -98,6 +98,7 @@ def test_another_name_of_the_same_folder_is_no_change(site: Site) -> None:
     assert "the end of the journal" in site.restore(site.single("b"), "--until", "end")
 
 
+@pytest.mark.long
 def test_a_new_leader_marks_the_folder_of_the_former_one(site: Site) -> None:
     site.etcd.start()
     first, second = site.begin(site.node("a")), site.node("b", folder=str(site.folder / "new"))

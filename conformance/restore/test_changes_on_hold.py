@@ -118,6 +118,7 @@ def test_a_recovery_with_the_machine_id_and_path_of_a_running_server_on_hold_is_
     assert key_state(main, key) == "Enabled"
 
 
+@pytest.mark.long
 def test_a_copy_that_an_operator_has_restored_leaves_nothing_in_the_target_of_a_stopped_original(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -222,6 +223,7 @@ def test_a_server_that_has_recovered_by_itself_serves_nothing_once_its_standby_i
         assert "ServiceUnavailable" in error_of(lambda: assert_decrypts(main, ciphertext))
 
 
+@pytest.mark.long
 def test_a_recovered_server_that_starts_without_its_target_finds_a_promotion_when_that_returns(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby = create_standby(site.single("b"))
@@ -314,6 +316,7 @@ def test_a_journal_that_went_on_without_the_changes_of_a_hold_fails_the_checks(s
     main.command("backup", "verify")
 
 
+@pytest.mark.long
 def test_a_clone_that_has_found_its_original_never_takes_its_place(site: Site) -> None:
     main, key = idle_server(site)
     with main.paused():
@@ -332,6 +335,7 @@ def test_a_clone_that_has_found_its_original_never_takes_its_place(site: Site) -
     assert key_state(main, key) == "Enabled"
 
 
+@pytest.mark.long
 def test_a_former_main_site_that_recovers_by_itself_serves_nothing_once_it_lacks_a_revocation(site: Site) -> None:
     main = site.begin(site.single("a"))
     key, second_site = new_key(main), serving(site)

@@ -135,6 +135,7 @@ def test_the_first_history_remains_a_copy_in_a_new_target(site: Site) -> None:
     former.reports("history_forked", "is a copy")
 
 
+@pytest.mark.long
 def test_a_copy_that_is_moved_or_resumed_remains_a_copy(site: Site) -> None:
     main = site.begin(site.single("a"))
     recovery(staging := site.single("staging"))
@@ -266,6 +267,7 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
         wait(main, lambda: not keys(main))
 
 
+@pytest.mark.long
 def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(site: Site) -> None:
     main, clock = site.single("a", journal="off", interval="1h"), MovedClock(site.folder)
     main.program = clock.program
@@ -314,6 +316,7 @@ def test_a_restored_store_warns_of_the_fork_that_it_remembers(site: Site) -> Non
         wait(restored, lambda: not restored.status()["restrictions"])
 
 
+@pytest.mark.long
 def test_a_servers_own_old_journal_does_not_stand_in_for_a_vanished_history(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     own = set(site.target.iterdir())
@@ -351,6 +354,7 @@ def test_resume_says_if_the_target_lacks_the_resumed_store(site: Site, mode: str
     wait(successor, lambda: list(site.target.glob("*-r*.backup")))
 
 
+@pytest.mark.long
 def test_a_clone_that_turns_the_journal_on_has_its_own_history_which_its_original_contests(site: Site) -> None:
     (main := site.begin(site.single("a", journal="off"))).stop()
     [backup] = site.target.glob("*.backup")
@@ -385,6 +389,7 @@ def test_a_journal_that_was_turned_off_does_not_pass_for_complete(site: Site) ->
     assert "because it was off" in str(recovery(site.single("b"), earlier, "--keep", "journal")["doubts"])
 
 
+@pytest.mark.long
 def test_a_return_to_the_folder_from_before_a_move_in_place_catches_up(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     former = main.data.rename(main.folder / "former")
@@ -410,6 +415,7 @@ def test_a_move_to_another_target_stops_a_recovery_but_not_a_returning_original(
     assert not main.status()["restrictions"] and not recovery(main, "--drill")["may_lack_keys"]
 
 
+@pytest.mark.long
 def test_a_file_copy_with_its_own_folder_leaves_the_original_target_alone(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     copy, before = copy_of(site, main, folder=str(site.folder / "own")), contents(site.target)
@@ -455,6 +461,7 @@ def test_a_moved_server_begins_a_history_and_destroys_nothing_until_it_is_resume
     assert recovery(moved, "--drill")["may_lack_keys"] == (mode == "off")
 
 
+@pytest.mark.long
 def test_a_standby_has_the_keys_of_a_server_that_was_reverted_and_resumed(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby = create_standby(site.single("b"))
@@ -469,6 +476,7 @@ def test_a_standby_has_the_keys_of_a_server_that_was_reverted_and_resumed(site: 
     assert_decrypts(standby, *ciphertexts)
 
 
+@pytest.mark.long
 def test_a_bad_record_leaves_no_default_until_the_server_has_replaced_it(site: Site) -> None:
     destroy(main := site.begin(site.single("a")))
     assert "S3 objects" in {omitted["data"] for omitted in recovery(main)["not_restored"]}

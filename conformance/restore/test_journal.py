@@ -65,6 +65,7 @@ def test_a_restore_reaches_a_time_or_the_end(site: Site) -> None:
     assert "alias/removed" not in {alias["AliasName"] for alias in kms.list_aliases()["Aliases"]}
 
 
+@pytest.mark.long
 def test_a_held_copy_leaves_the_journal_alone_and_a_resumed_one_has_its_own_journal(site: Site) -> None:
     main = site.begin(site.single("a"))
     first, old = new_key(main), journal(main)["name"]

@@ -56,7 +56,7 @@ def test_a_full_target_is_reported_and_the_journal_catches_up(site: Site, mode: 
     assert not copy.connect("kms").describe_key(KeyId=min(created))["KeyMetadata"]["Enabled"]
 
 
-@pytest.mark.parametrize("site", ["folder", "bucket"], indirect=True)
+@pytest.mark.parametrize("site", [pytest.param("folder", marks=pytest.mark.long), "bucket"], indirect=True)
 def test_a_second_server_cannot_write_the_journal(site: Site) -> None:
     main = site.begin(site.single("a"))
     copy = clone(site, main)
@@ -122,6 +122,7 @@ def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -
     assert_refuses_keys(copy)
 
 
+@pytest.mark.long
 def test_an_empty_mount_point_does_not_end_a_fork_of_a_server_without_a_journal(site: Site) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     main, other = site.single("a", journal="off"), site.single("b")

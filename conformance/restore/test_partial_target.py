@@ -41,6 +41,7 @@ def records(site: Site) -> pathlib.Path:
     return folder
 
 
+@pytest.mark.long
 def test_an_unreadable_record_does_not_make_a_test_copy_live(site: Site) -> None:
     main = site.begin(site.single("a"))
     own, copy = journal(main)["name"], site.restored("copy")
@@ -165,6 +166,7 @@ def test_a_reverted_store_serves_nothing_although_the_end_of_its_journal_is_unre
     assert key_state(main, key) == "Disabled"
 
 
+@pytest.mark.long
 def test_a_reverted_store_catches_up_although_the_records_cannot_be_listed(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     (main.data / "restore-hold").touch()
@@ -204,6 +206,7 @@ def test_a_contester_is_not_chosen_beside_the_live_server(site: Site) -> None:
     assert not recovery(main, "--drill")["may_lack_keys"]
 
 
+@pytest.mark.long
 def test_a_self_recovered_server_does_not_follow_its_running_original(site: Site) -> None:
     original, recovered = site.begin(site.single("a")), site.single("b")
     key = new_key(original)

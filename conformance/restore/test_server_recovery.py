@@ -257,6 +257,7 @@ def test_only_an_operator_does_without_the_end_of_a_journal(site: Site, history:
         assert_in_service(node, ciphertext)
 
 
+@pytest.mark.long
 def test_a_newest_history_without_a_journal_is_the_default_unless_the_original_went_on(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     recover(node := site.single("b", journal="off"))

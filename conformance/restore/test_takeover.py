@@ -20,6 +20,7 @@ def listed(printed: str, title: str) -> set[str]:
     return set(re.findall(r"arn:\S+:key/[-\w]+", "".join(re.findall(rf"{title}:\n((?:    .*\n)+)", printed))))
 
 
+@pytest.mark.long
 def test_everything_decrypts_after_a_revert_and_a_move_under_load(site: Site) -> None:
     main = site.begin(site.single("a"))
     cli = Cli(main)
@@ -64,7 +65,7 @@ def test_everything_decrypts_after_a_revert_and_a_move_under_load(site: Site) ->
     wait(second, lambda: not second.status()["restrictions"])
 
 
-@pytest.mark.parametrize("side", ["store", "journal"])
+@pytest.mark.parametrize("side", [pytest.param("store", marks=pytest.mark.long), "journal"])
 def test_a_fork_decrypts_and_refuses_keys_until_an_operator_chooses(site: Site, side: str) -> None:
     main = site.begin(site.single("a"))
     common = new_key(main)
