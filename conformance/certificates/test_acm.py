@@ -24,7 +24,15 @@ def acm(connect: Connect) -> Client:
     return connect("acm")
 
 
-@pytest.mark.parametrize("algorithm", ["RSA_2048", "EC_prime256v1", "EC_secp384r1", "EC_secp521r1"])
+@pytest.mark.parametrize(
+    "algorithm",
+    [
+        pytest.param("RSA_2048", marks=pytest.mark.long),
+        "EC_prime256v1",
+        pytest.param("EC_secp384r1", marks=pytest.mark.long),
+        pytest.param("EC_secp521r1", marks=pytest.mark.long),
+    ],
+)
 def test_a_requested_certificate(acm: Client, root: Authority, algorithm: str) -> None:
     others = ["Shop.example.com", "web.example.com"]
     managed = Managed.request(acm, root, "WEB.example.com", SubjectAlternativeNames=others, KeyAlgorithm=algorithm)
@@ -178,6 +186,7 @@ def test_a_revoked_certificate_is_neither_exported_nor_renewed(acm: Client, root
         direct.call("renew_certificate")
 
 
+@pytest.mark.long
 def test_lists_and_searches(acm: Client, root: Authority) -> None:
     a = Managed.request(acm, root.subordinate(), "a.example.com", KeyAlgorithm="RSA_2048")
     b = Managed.request(acm, root, "b.example.com", SubjectAlternativeNames=["shop.example.org"])

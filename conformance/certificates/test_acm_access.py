@@ -44,6 +44,7 @@ def test_a_revocation_includes_the_predecessors(acm: Client, root: Authority, cr
     assert data["serialNumbers"] == [f"{it.serial_number:x}" for it in (series[2], series[0])]
 
 
+@pytest.mark.long
 def test_renewals_hide_no_predecessor_from_a_revocation(acm: Client, root: Authority, crls: str) -> None:
     managed = Managed.request(acm, root)
     permit_renewal(root)
@@ -162,6 +163,7 @@ def test_a_host_needs_no_permission_of_kms(acm: Client, root: Authority, connect
     assert Managed(host, managed.arn).key().public_key() == managed.certificate().public_key()
 
 
+@pytest.mark.long
 def test_concurrent_changes_all_take_effect(acm: Client, root: Authority, crls: str) -> None:
     managed = Managed.request(acm, root)
     permit_renewal(root)

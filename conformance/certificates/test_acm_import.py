@@ -58,6 +58,7 @@ def imported(acm: Client, request: Json) -> Managed:
     return Managed(acm, acm.import_certificate(**request)["CertificateArn"])
 
 
+@pytest.mark.long
 def test_unambiguous_input_is_accepted(acm: Client) -> None:
     key = private_pem(LEAF.key)
     cases: list[Json] = [
@@ -106,6 +107,7 @@ def test_bad_input_is_refused_with_its_cause(acm: Client) -> None:
     assert acm.search_certificates()["Results"] == []
 
 
+@pytest.mark.long
 def test_a_reimport_keeps_the_arn_and_the_tags(acm: Client, root: Authority) -> None:
     tags, successor = [{"Key": "a", "Value": "1"}], Holder.of("new.example.com")
     managed = imported(acm, REQUEST | {"Tags": tags})

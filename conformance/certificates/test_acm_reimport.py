@@ -3,6 +3,7 @@
 import datetime
 from collections.abc import Callable
 
+import pytest
 from authorities import Json, pem, refused
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
@@ -36,6 +37,7 @@ def request(
     return {"Certificate": pem(builder.sign(key, hashes.SHA256())), "PrivateKey": private_pem(key)}
 
 
+@pytest.mark.long
 def test_a_reimport_keeps_the_key_type_the_usages_and_a_name(connect: Callable[[str], Client]) -> None:
     acm, rsa_key = connect("acm"), rsa.generate_private_key(65537, 2048)
     custom, other_custom = (purposes(x509.ObjectIdentifier(f"1.3.6.1.4.1.32473.{number}")) for number in (1, 2))

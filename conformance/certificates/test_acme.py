@@ -35,6 +35,7 @@ def revoke(account: Account, certificate: x509.Certificate, reason: int = 1) -> 
     return account.post(account.directory["revokeCert"], payload)
 
 
+@pytest.mark.long
 def test_every_kind_of_account_key(endpoint: Endpoint, root: Authority) -> None:
     keys: list[Key] = [ec.generate_private_key(it) for it in (ec.SECP256R1(), ec.SECP384R1(), ec.SECP521R1())]
     for key in [*keys, rsa.generate_private_key(65537, 2048), ed25519.Ed25519PrivateKey.generate()]:
@@ -273,11 +274,13 @@ def test_policies_written_for_aws_apply(endpoint: Endpoint, connect: Connect) ->
     obtain(account, ec.generate_private_key(ec.SECP384R1()))
 
 
+@pytest.mark.long
 def test_clients_register_at_the_same_time(endpoint: Endpoint) -> None:
     with ThreadPoolExecutor(60) as pool:
         assert len({it.url for it in pool.map(lambda _: endpoint.account(), range(120))}) == 120
 
 
+@pytest.mark.long
 def test_an_issuance_is_found_by_its_role_and_its_name(endpoint: Endpoint, connect: Connect) -> None:
     obtain(endpoint.account())
     api = AccessApi(connect("acm").meta.endpoint_url, endpoint.arn.split(":")[4])
@@ -319,6 +322,7 @@ def test_reading_credentials_needs_the_right_to_pass_the_role(
     assert read(user) == endpoint.credentials[1]
 
 
+@pytest.mark.long
 def test_refusals_are_audited(endpoint: Endpoint, connect: Connect) -> None:
     (key_id, _), owner, other = endpoint.credentials, endpoint.account(), endpoint.account()
     for named in ("unknown", key_id):
@@ -380,6 +384,7 @@ def test_orders_are_limited(endpoint: Endpoint) -> None:
     assert endpoint.account().order(WEB).status == 201
 
 
+@pytest.mark.long
 def test_large_orders_count_more(endpoint: Endpoint) -> None:
     account, names = endpoint.account(), [f"{'a' * 60}.{'b' * 60}.{'c' * 60}.{it}.example.org" for it in range(100)]
     problems = [account.order(*names).problem for _ in range(100)]

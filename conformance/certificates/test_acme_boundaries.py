@@ -54,6 +54,7 @@ def test_an_authorization_ends_with_the_permission_for_its_name(endpoint: Endpoi
     assert revoke(owner, leaf).status == 200
 
 
+@pytest.mark.long
 def test_a_client_renews_after_it_has_registered_again(endpoint: Endpoint, connect: Connect, root: Authority) -> None:
     old, new = endpoint.account(), endpoint.account()
     elsewhere = Endpoint(endpoint.acm, connect("iam"), root).account()
@@ -91,13 +92,13 @@ def test_a_disabled_key_stops_a_ca_for_moves_and_renewal(endpoint: Endpoint, con
 @pytest.mark.parametrize(
     ("permitted", "excluded", "is_allowed"),
     [
-        ([], ["0.0.0.0/0", "::/0"], False),
+        pytest.param([], ["0.0.0.0/0", "::/0"], False, marks=pytest.mark.long),
         ([], ["10.1.0.0/17", "10.1.128.0/17"], False),
-        (["10.2.0.0/16", "fd00::/8"], [], False),
-        (["10.1.2.0/24"], ["10.1.0.0/20"], False),
+        pytest.param(["10.2.0.0/16", "fd00::/8"], [], False, marks=pytest.mark.long),
+        pytest.param(["10.1.2.0/24"], ["10.1.0.0/20"], False, marks=pytest.mark.long),
         ([], ["10.1.0.0/17"], True),
-        (["10.1.255.255/32"], [], True),
-        (["10.0.0.0/8"], ["::/0"], True),
+        pytest.param(["10.1.255.255/32"], [], True, marks=pytest.mark.long),
+        pytest.param(["10.0.0.0/8"], ["::/0"], True, marks=pytest.mark.long),
     ],
 )
 def test_a_range_needs_an_address_that_the_ca_allows(

@@ -86,6 +86,7 @@ def test_single_labels_need_their_own_approval(endpoint: Endpoint, root: Authori
     lint_certificate(leaf, root.certificate(), "nas")
 
 
+@pytest.mark.long
 def test_international_labels_must_be_punycode(endpoint: Endpoint) -> None:
     account = endpoint.account()
     for word in ("bücher", "пример", "例え", "παράδειγμα", "مثال", "a-ä-ö-ü-é", "대한민국만세"):

@@ -48,6 +48,7 @@ def is_due(account: Account, certificate: x509.Certificate) -> bool:
     return window(account, certificate)[1] < datetime.now(UTC)
 
 
+@pytest.mark.long
 def test_the_lifetime_sets_the_window(endpoint: Endpoint) -> None:
     account = endpoint.account()
     for setting, hours, hours_left in [("", 90 * 24, 30 * 24), ("12h", 12, 6), ("30d", 30 * 24, 10 * 24)]:
@@ -80,6 +81,7 @@ def test_only_a_revoked_certificate_is_due(endpoint: Endpoint, root: Authority) 
         assert (response.problem, response.status) == ("malformed", status), name
 
 
+@pytest.mark.long
 def test_an_order_names_the_certificate_that_it_replaces(endpoint: Endpoint) -> None:
     def order(account: Account, name: str, replaces: object) -> Response:
         payload = {"identifiers": [{"type": "dns", "value": name}], "replaces": replaces}

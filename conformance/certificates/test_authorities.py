@@ -285,6 +285,7 @@ def test_revocation_reasons_and_errors(root: Authority, crls: str) -> None:
     assert [fetch(f"{crls}/crl/a.crl").status, fetch(root.crl_url(crls), "POST").status] == [404, 405]
 
 
+@pytest.mark.long
 def test_expired_records_and_deleted_authorities_go_away(tmp_path: Path, pass_days: Callable[[str, int], None]) -> None:
     [port] = free_ports(1)
     crls = f"http://127.0.0.1:{port}"
@@ -324,6 +325,7 @@ def test_the_development_clock_drops_no_revocation(tmp_path: Path) -> None:
         assert root.revoked(f"http://127.0.0.1:{port}") == {before.serial_number, after.serial_number}
 
 
+@pytest.mark.long
 def test_a_long_lived_crl_drops_an_entry_30_days_after_it_expires(
     tmp_path: Path, pass_days: Callable[[str, int], None]
 ) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+import pytest
 from access_api import AccessApi
 from authorities import CRL_HOST, Authority, csr, events, refused
 from cryptography import x509
@@ -72,6 +73,7 @@ def test_a_cross_signed_key_is_revoked_everywhere_or_nowhere(
     assert (root.revoked(crls), other.revoked(crls)) == ({own.serial_number}, {crossed.serial_number})
 
 
+@pytest.mark.long
 def test_the_history_of_each_issuer_has_the_revocation(
     root: Authority, api: str, account: str, connect: Callable[[str], Client]
 ) -> None:
@@ -85,6 +87,7 @@ def test_the_history_of_each_issuer_has_the_revocation(
         assert len(page["Events"]) == count, issuer.arn
 
 
+@pytest.mark.long
 def test_the_most_certificates_fit_into_one_revocation(root: Authority, crls: str, shell: Shell) -> None:
     request = csr()
     named, extra, *others = (root.issue(request) for _ in range(102))

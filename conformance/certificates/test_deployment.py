@@ -110,6 +110,7 @@ def replace_ca(shell: Shell, server: Deployment) -> None:
     shell.environment["CA"] = shell.run(replacement(server), 'echo "$NEW_CA"').splitlines()[-1]
 
 
+@pytest.mark.long
 def test_the_guide(shell: Shell, tls_server: Deployment) -> None:
     create, issue, find, revoke, stop, offline, below, end = guide(tls_server)
     printed = shell.run(create, issue, find, revoke, stop)
@@ -151,6 +152,7 @@ def test_the_aws_cli_alone_creates_a_root_and_a_subordinate(shell: Shell) -> Non
     assert "SUBORDINATE.pem: OK" in printed
 
 
+@pytest.mark.long
 def test_a_failed_command_leaves_nothing_in_use(acme: Shell) -> None:
     printed = acme.run('! strongroom ca create Below --parent "$CA" --days 1')
     assert "path length" in printed and "was deleted" in printed
@@ -159,6 +161,7 @@ def test_a_failed_command_leaves_nothing_in_use(acme: Shell) -> None:
     assert before == after and "ValidationException" in "".join(error)
 
 
+@pytest.mark.long
 def test_acme_names_are_checked_and_merged(acme: Shell) -> None:
     for option, text in [
         ("--domain 10.0.0.10", "--host allows"),
@@ -192,6 +195,7 @@ def test_certbot(acme: Shell, tls_server: Deployment) -> None:
     assert "No domain validation of this endpoint covers example.com" in acme.run(CERTBOT, foreign)
 
 
+@pytest.mark.long
 def test_certbot_obtains_addresses_and_single_labels(acme: Shell) -> None:
     create = 'strongroom ca acme "$CA" --host nas --host FD00:0::1 --network 10.1.0.0/20 --lifetime 12h > acme.env'
     names = "--domain nas --ip-address 10.1.15.3 --ip-address fd00::1"
@@ -203,6 +207,7 @@ def test_certbot_obtains_addresses_and_single_labels(acme: Shell) -> None:
     assert "will expire" in acme.run(f"! openssl x509 -in {leaf} -noout -checkend {12 * 3600 + 1}")
 
 
+@pytest.mark.long
 def test_lego(acme: Shell, tls_server: Deployment) -> None:
     issue, chain = block(ACME_GUIDE, "lego --server"), ".lego/certificates/web.example.internal.crt"
     acme.run(issue)
@@ -226,6 +231,7 @@ def test_dehydrated(acme: Shell, tls_server: Deployment) -> None:
     assert first != second and revoked(acme, tls_server) == {second}
 
 
+@pytest.mark.long
 def test_caddy(acme: Shell, tls_server: Deployment) -> None:
     [port], [site] = free_ports(1), blocks(ACME_GUIDE, "caddyfile")
     (acme.folder / "Caddyfile").write_text(CADDY_OPTIONS % port + site)
@@ -253,6 +259,7 @@ def test_caddy(acme: Shell, tls_server: Deployment) -> None:
     )
 
 
+@pytest.mark.long
 def test_other_listeners_do_not_use_up_the_connections_of_the_api(server: Deployment) -> None:
     configuration = server.folder / "server.toml"
     configuration.write_text(f"connections_max = 4\n{configuration.read_text()}")

@@ -67,6 +67,7 @@ def test_every_route_is_listed_when_the_call_returns(root: Authority, inventory:
     until(lambda: found(inventory, root, Name="managed.example.com"), lambda serials: len(serials) == 1)
 
 
+@pytest.mark.long
 def test_filters_and_pages(root: Authority, inventory: AccessApi) -> None:
     requests = [
         csr(names=("db.example.com", "DB2.example.com"), subject="CN=Database,O=Bücher"),
@@ -124,6 +125,7 @@ def test_bad_requests_and_other_callers_are_refused(
         found(auditor, root)
 
 
+@pytest.mark.long
 def test_certificates_expire_leave_and_survive_a_restart(
     tmp_path: Path, account: str, pass_days: Callable[[str, int], None]
 ) -> None:
@@ -170,6 +172,7 @@ def test_the_command_line_searches_all_authorities_and_revokes(root: Authority, 
         assert text in shell.run(f"! strongroom ca revoke {given}")
 
 
+@pytest.mark.long
 def test_revoking_without_a_crl_fails(pca: Client, crls: str, shell: Shell) -> None:
     root = Authority.root(pca, RevocationConfiguration={"CrlConfiguration": {"Enabled": False}})
     leaf = root.issue()
@@ -180,6 +183,7 @@ def test_revoking_without_a_crl_fails(pca: Client, crls: str, shell: Shell) -> N
     assert root.revoked(crls) == {leaf.serial_number}
 
 
+@pytest.mark.long
 def test_revoking_without_a_crl_listener_fails(account: str, shell: Shell, tmp_path: Path) -> None:
     with running(tmp_path) as endpoint:
         root = Authority.root(client(endpoint, "acm-pca", account))
@@ -188,6 +192,7 @@ def test_revoking_without_a_crl_listener_fails(account: str, shell: Shell, tmp_p
         assert "no CRL listener, so clients still accept" in refusal and "[crl]" in refusal
 
 
+@pytest.mark.long
 def test_revoking_with_a_disabled_key_fails(root: Authority, pca: Client, connect: Connect, shell: Shell) -> None:
     kms = connect("kms")
     key = kms.create_key(KeyUsage="SIGN_VERIFY", KeySpec="ECC_NIST_P256")["KeyMetadata"]["KeyId"]
@@ -238,6 +243,7 @@ def test_a_new_authority_has_a_crl_unless_that_is_declined(pca: Client, shell: S
     assert "--crl-host" in shell.run(f"! strongroom ca create Below --parent {without}")
 
 
+@pytest.mark.long
 def test_a_new_authority_has_a_path_length_and_fits_its_parent(pca: Client, shell: Shell) -> None:
     def create(options: str) -> Authority:
         return Authority(pca, shell.run(f"strongroom ca create {options} 2> notes").strip())

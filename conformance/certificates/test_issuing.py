@@ -55,6 +55,7 @@ def test_every_end_entity_template(root: Authority) -> None:
     assert points[0].full_name == [x509.UniformResourceIdentifier(root.crl_url(f"http://{CRL_HOST}"))]
 
 
+@pytest.mark.long
 def test_every_authority_template(root: Authority) -> None:
     issuer, request = root.certificate(), csr(x509.BasicConstraints(True, 9), names=(), subject="CN=Below")
     for length in range(4):
@@ -74,7 +75,12 @@ def test_every_authority_template(root: Authority) -> None:
 
 @pytest.mark.parametrize(
     ("key", "family"),
-    [("EC_prime256v1", "ECDSA"), ("EC_secp384r1", "ECDSA"), ("EC_secp521r1", "ECDSA"), ("RSA_2048", "RSA")],
+    [
+        ("EC_prime256v1", "ECDSA"),
+        pytest.param("EC_secp384r1", "ECDSA", marks=pytest.mark.long),
+        pytest.param("EC_secp521r1", "ECDSA", marks=pytest.mark.long),
+        ("RSA_2048", "RSA"),
+    ],
 )
 def test_every_signing_algorithm(pca: Client, crls: str, key: str, family: str) -> None:
     root = Authority.root(pca, key=key, signing=f"SHA384WITH{family}")
@@ -92,6 +98,7 @@ def test_every_signing_algorithm(pca: Client, crls: str, key: str, family: str) 
         root.issue(SigningAlgorithm="SHA256WITHRSA" if family == "ECDSA" else "SHA256WITHECDSA")
 
 
+@pytest.mark.long
 def test_only_rsa_keys_get_key_encipherment(root: Authority) -> None:
     leaf = root.issue(csr(key=rsa.generate_private_key(65537, 2048)))
     assert key_usage("digital_signature", "key_encipherment") in extensions(leaf)
@@ -275,6 +282,7 @@ def test_the_padding_of_a_key_usage_is_cleared(root: Authority) -> None:
     assert bytes.fromhex("040403020780") in leaf.tbs_certificate_bytes
 
 
+@pytest.mark.long
 def test_the_audit_log_names_the_holder(root: Authority, connect: Callable[[str], Client]) -> None:
     names = [x509.DNSName("a.example"), x509.IPAddress(ip_address("192.0.2.1")), x509.RFC822Name("b@example.com")]
     leaf = root.issue(csr(x509.SubjectAlternativeName(names), names=()))

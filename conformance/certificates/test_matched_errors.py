@@ -60,6 +60,7 @@ def test_the_waiters_of_private_ca(pca: Client, root: Authority) -> None:
     pca.get_waiter("certificate_issued").wait(**authority, CertificateArn=issued["CertificateArn"], **ONCE)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("kind", "ready"), [("endpoint", "active"), ("domain_validation", "validated")])
 def test_the_waiters_of_acm(connect: Callable[[str], Client], root: Authority, kind: str, ready: str) -> None:
     acm = connect("acm")

@@ -248,6 +248,7 @@ def test_the_advice_of_unused_breaks_no_call_of_the_period(new_world: NewWorld, 
     assert workload and "\nstrongroom revoke" in scripts
 
 
+@pytest.mark.long
 def test_every_service_is_called_or_exempt(new_world: NewWorld) -> None:
     apis = {page.stem for page in (REPOSITORY / "docs/reference/api").glob("*.md")}
     crates = {manifest.parent.name for manifest in (REPOSITORY / "crates/services").glob("*/Cargo.toml")}

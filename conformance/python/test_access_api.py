@@ -99,6 +99,7 @@ def test_the_documented_request_works(own: Account) -> None:
     assert (root["Arn"], [result["Allowed"] for result in root["Results"]]) == (own.root, [True, True])
 
 
+@pytest.mark.long
 def test_the_audit_record_of_a_denial_suffices_to_explain_it(own: Account) -> None:
     condition = {"StringEquals": {"kms:EncryptionContext:stage": "live"}, "IpAddress": {"aws:SourceIp": "127.0.0.1"}}
     user = create_user(own.iam, allow("kms:*"), allow("kms:Encrypt", Effect="Deny", Sid="Live", Condition=condition))
@@ -150,6 +151,7 @@ def test_a_grant_to_a_session_is_reported_for_its_role(own: Account) -> None:
     assert own.api.explain(Principal=session, Action="kms:Decrypt", Resource=own.key)["GrantId"] == grant
 
 
+@pytest.mark.long
 def test_only_keys_that_could_change_the_result_are_missing(own: Account) -> None:
     app: Statement = {"Condition": {"StringNotEquals": {"kms:EncryptionContext:app": "a"}}}
     own.user("guarded", allow("kms:*"), allow("kms:Decrypt", Effect="Deny", **app))
@@ -167,6 +169,7 @@ def test_only_keys_that_could_change_the_result_are_missing(own: Account) -> Non
         } == expected
 
 
+@pytest.mark.long
 def test_notes_name_what_the_answer_does_not_cover(own: Account) -> None:
     dave = own.user("dave", allow("*", Condition={"StringEquals": {"aws:ResourceTag/team": "web"}}))
     secret = own.client("secretsmanager").create_secret(Name="db", KmsKeyId=own.key)["ARN"]
@@ -322,6 +325,7 @@ def test_other_accounts_are_refused_whether_or_not_the_name_exists(own: Account)
         refused(own.api.list_access, "ValidationException", foreign, Actions=["kms:Decrypt"], Resource=resource)
 
 
+@pytest.mark.long
 def test_invalid_questions_name_their_cause(own: Account) -> None:
     question = {"Principal": own.root, "Action": "kms:Decrypt", "Resource": own.key}
     address = {"Key": "aws:SourceIp", "Values": ["192.0.2.1"]}
@@ -348,6 +352,7 @@ def test_invalid_questions_name_their_cause(own: Account) -> None:
     assert own.api.explain(**question, Context=largest)["Allowed"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("limit", [1, 2, 4, 7, 100])
 def test_pages_list_each_principal_once(own: Account, limit: int) -> None:
     trust = document({"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": own.root}})
@@ -418,6 +423,7 @@ def test_a_session_tag_can_override_a_stored_tag_of_a_role_only(own: Account) ->
     assert (stated["Allowed"], stated["MissingContextKeys"]) == (True, [])
 
 
+@pytest.mark.long
 def test_a_first_page_without_results_leads_to_the_next(own: Account) -> None:
     role = own.role("batch")
     api = own.api_with(

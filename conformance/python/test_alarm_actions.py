@@ -125,6 +125,7 @@ def test_a_redirect_is_a_failure_and_the_newest_notifications_wait_in_order(owne
     assert {post.path for post in webhook.posts} == {"/page?key=s3cret"}
 
 
+@pytest.mark.long
 def test_a_success_with_a_truncated_body_is_a_delivery(owner: Account, webhook: Webhook) -> None:
     webhook.content_length = 100
     put_manual_alarm(owner)

@@ -52,19 +52,19 @@ def math(expression: str, *queries: Json) -> Json:
 @pytest.mark.parametrize(
     ("needed", "datapoints", "results"),
     [
-        (3, "0-X-X", "OOOO"),
-        (3, "0----", "OOOO"),
+        pytest.param(3, "0-X-X", "OOOO", marks=pytest.mark.long),
+        pytest.param(3, "0----", "OOOO", marks=pytest.mark.long),
         (3, "-----", "I=AO"),
-        (3, "0XX-X", "AAAA"),
+        pytest.param(3, "0XX-X", "AAAA", marks=pytest.mark.long),
         (3, "--X--", "A=AO"),
-        (3, "----X", "I=AO"),
-        (3, "0-----", "I=AO"),
-        (2, "0-X-X", "AAAA"),
-        (2, "00X0X", "AAAA"),
-        (2, "XX00X", "OOOO"),
+        pytest.param(3, "----X", "I=AO", marks=pytest.mark.long),
+        pytest.param(3, "0-----", "I=AO", marks=pytest.mark.long),
+        pytest.param(2, "0-X-X", "AAAA", marks=pytest.mark.long),
+        pytest.param(2, "00X0X", "AAAA", marks=pytest.mark.long),
+        pytest.param(2, "XX00X", "OOOO", marks=pytest.mark.long),
         (2, "0-X--", "OOAO"),
-        (2, "----0", "OOAO"),
-        (2, "---X-", "A=AO"),
+        pytest.param(2, "----0", "OOAO", marks=pytest.mark.long),
+        pytest.param(2, "---X-", "A=AO", marks=pytest.mark.long),
     ],
 )
 def test_m_out_of_three_with_missing_data(owner: Account, needed: int, datapoints: str, results: str) -> None:
@@ -79,6 +79,7 @@ def test_m_out_of_three_with_missing_data(owner: Account, needed: int, datapoint
     owner.cloudwatch.delete_alarms(AlarmNames=["m"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("operator", "results"),
     [("GreaterThan", "AOO"), ("GreaterThanOrEqualTo", "AAO"), ("LessThan", "OOA"), ("LessThanOrEqualTo", "OAA")],
@@ -101,6 +102,7 @@ def test_a_new_alarm_is_evaluated_without_waiting_for_the_next_minute() -> None:
     assert json.loads(found["StateReasonData"])["recentDatapoints"] == [11]
 
 
+@pytest.mark.long
 def test_a_percentile_can_ignore_too_few_samples(owner: Account) -> None:
     percentile = {"Statistic": None, "ExtendedStatistic": "p90"}
     publish(owner, "m", 1, *[1] * 80, *[50] * 19)
@@ -175,6 +177,7 @@ def test_each_protocol_serves_every_operation(protocol: str) -> None:
     assert "PutCompositeAlarm" in call("PutCompositeAlarm", 400, AlarmName="a", AlarmRule="TRUE")["Error"]["Message"]
 
 
+@pytest.mark.long
 def test_alarms_are_listed_by_name_and_filtered(owner: Account) -> None:
     cloudwatch = owner.cloudwatch
     for name in ("b2", "c", "a", "b1"):
@@ -199,6 +202,7 @@ def test_alarms_are_listed_by_name_and_filtered(owner: Account) -> None:
         assert other.describe_alarms()["MetricAlarms"] == other.describe_alarm_history()["AlarmHistoryItems"] == []
 
 
+@pytest.mark.long
 def test_history_and_audit_events_outlive_the_alarm(owner: Account) -> None:
     cloudwatch = owner.cloudwatch
     publish(owner, "m", 1, 11)
@@ -258,6 +262,7 @@ def test_permissions_apply_to_each_alarm(owner: Account) -> None:
     assert describe(user, "team-a")["ActionsEnabled"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("change", "text"),
     [
@@ -304,6 +309,7 @@ def test_other_types_of_alarm_are_refused_by_name(owner: Account) -> None:
     refused(cloudwatch.describe_alarms, "ValidationError", "Composite alarms", ParentsOfAlarmName="a")
 
 
+@pytest.mark.long
 def test_a_hundred_alarms_change_in_one_call(owner: Account) -> None:
     cloudwatch, names = owner.cloudwatch, [f"{number:0255}" for number in range(100)]
     for name in names:

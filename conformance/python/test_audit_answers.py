@@ -70,6 +70,7 @@ def test_a_refused_development_control_is_a_failure(server: ConsoleServer) -> No
     expect_failure(server.data, "PutFaults", "ValidationException")
 
 
+@pytest.mark.long
 def test_failed_rotations_and_object_calls_are_failures(tmp_path: Path) -> None:
     function, [port] = f"arn:aws:lambda:us-east-1:{DEVELOPMENT_ACCOUNT}:function:rotate", pages.free_ports(1)
     with running(tmp_path, f"--rotation={function}=http://127.0.0.1:{port}/") as server:
@@ -123,6 +124,7 @@ def test_a_session_in_another_account_is_reported_but_not_shown(server: ConsoleS
     assert listed(other, "--principal=erin", "--operation=ListKeys")[0][0] == set()
 
 
+@pytest.mark.long
 def test_a_chain_that_began_long_before_the_period_is_followed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock, step_seconds, links = MovedClock(tmp_path), 55 * 60, 16
     clock.set_ahead(-links * step_seconds)
@@ -166,6 +168,7 @@ def test_too_many_sessions_are_reported_and_the_server_follows_them_all(server: 
     assert "too many sessions" in notes and call in local
 
 
+@pytest.mark.long
 def test_a_date_as_the_end_names_the_day_that_it_leaves_out(server: ConsoleServer) -> None:
     account = Account(server)
     call = list_keys(account, account.root)

@@ -17,6 +17,7 @@ def listed(iam: BaseClient, **filters: object) -> list[dict[str, Any]]:
     return [policy for page in pages for policy in page["Policies"]]
 
 
+@pytest.mark.long
 def test_every_policy_is_listed_once_and_can_be_read(iam: BaseClient) -> None:
     policies = listed(iam, Scope="AWS")
     assert len(policies) > 150

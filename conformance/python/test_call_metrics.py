@@ -17,6 +17,7 @@ def total(owner: Account, name: str, **values: str) -> float:
     return float(statistics(owner.cloudwatch, "Strongroom", name, Dimensions=dimensions(**values)).get("Sum", 0))
 
 
+@pytest.mark.long
 def test_latency_has_percentiles_for_each_operation(owner: Account) -> None:
     kms = owner.client("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]

@@ -111,6 +111,7 @@ def named(operation):
     return {"AttributeKey": "EventName", "AttributeValue": operation}
 
 
+@pytest.mark.long
 def test_a_page_has_at_most_50_events(trails, kms):
     for _ in range(51):
         kms.generate_random(NumberOfBytes=1)
@@ -128,6 +129,7 @@ def test_only_the_first_attribute_selects_events(trails, kms):
     assert {event["EventName"] for event in events} == {"ListAliases"}
 
 
+@pytest.mark.long
 def test_a_range_includes_the_whole_second_at_each_end():
     session = clients.session(clients.fresh_account())
     trails, query = patient(session), {"LookupAttributes": [named("ListKeys")]}

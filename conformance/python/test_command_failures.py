@@ -40,7 +40,12 @@ class OnlyKms(http.server.BaseHTTPRequestHandler):
 
 @pytest.mark.parametrize("error", ["KMSInternalException", "AccessDeniedException"])
 @pytest.mark.parametrize(
-    ("operation", "action"), [("DescribeKey", "list"), ("ListAliases", "describe"), ("ListAliases", "create")]
+    ("operation", "action"),
+    [
+        ("DescribeKey", "list"),
+        pytest.param("ListAliases", "describe", marks=pytest.mark.long),
+        pytest.param("ListAliases", "create", marks=pytest.mark.long),
+    ],
 )
 def test_only_a_denial_may_shorten_a_result(tmp_path: pathlib.Path, operation: str, action: str, error: str) -> None:
     faults = tmp_path / "faults.toml"
@@ -71,6 +76,7 @@ class WebPage(http.server.BaseHTTPRequestHandler):
         self.wfile.write(self.body)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("command", "body"),
     [("alias delete files", b"<html>")]

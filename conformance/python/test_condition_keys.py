@@ -48,7 +48,10 @@ def policy_of(user: people.User) -> Callable[[str], object]:
     return lambda policy: user.iam.put_user_policy(UserName=user.name, PolicyName="p", PolicyDocument=policy)
 
 
-@pytest.mark.parametrize("service", CALLS)
+@pytest.mark.parametrize(
+    "service",
+    [pytest.param(it, marks=() if it in ("kms", "s3", "secretsmanager") else pytest.mark.long) for it in CALLS],
+)
 def test_global_keys_are_present(account: str, service: str) -> None:
     def add_headers(request: AWSPreparedRequest, **_: object) -> None:
         request.headers.update({"Referer": "https://app.test/ä".encode(), "User-Agent": b"tool/\xe4"})

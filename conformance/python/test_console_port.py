@@ -78,6 +78,7 @@ def send(
         return response.status, response.headers, response.read()
 
 
+@pytest.mark.long
 def test_every_file_is_served_as_written(console: str) -> None:
     files = {f"/{path.relative_to(STATIC)}": path for path in STATIC.rglob("[!.]*") if path.is_file()}
     for target, path in {**files, "/": STATIC / "index.html", "/?a=b": STATIC / "index.html"}.items():
@@ -196,6 +197,7 @@ def test_development_credentials_are_offered_only_under_local_names(console: str
         assert send(console, "/", "POST", {**LIST_KEYS, "Host": host})[0] == 421, host
 
 
+@pytest.mark.long
 def test_development_servers_do_not_compete_for_a_port(console: str, tmp_path: Path) -> None:
     with development() as second:
         assert second["console"] != console

@@ -84,6 +84,7 @@ def test_percentiles_need_every_value_and_none_negative(owner: Account, item: Js
     assert percentiles(owner, "p50") == expected
 
 
+@pytest.mark.long
 def test_a_full_request_arrives_compressed(owner: Account) -> None:
     encodings = []
     events = owner.cloudwatch.meta.events
@@ -129,6 +130,7 @@ def test_an_account_has_ten_thousand_custom_metrics(owner: Account) -> None:
     put(owner, {"Value": 1, "MetricName": "m0-0"})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("item", "code", "text"),
     [

@@ -55,6 +55,7 @@ def test_dashboards_are_global_and_stored_verbatim(owner: Account) -> None:
     refused(owner.cloudwatch.get_dashboard, "ResourceNotFound", DashboardName="keys")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("body", "text"),
     [

@@ -259,6 +259,7 @@ def test_a_repetition_has_every_condition_key_of_the_call(own: Account) -> None:
             assert own.api.explain_denial(event)["Denial"]["CurrentDecision"] == current, call
 
 
+@pytest.mark.long
 def test_a_denial_outlives_its_principal(own: Account) -> None:
     own.give({"Sid": "No", "Effect": "Deny", "Action": "kms:*", "Resource": "*"})
     denied(own.client("kms", own.user).list_keys)
@@ -270,6 +271,7 @@ def test_a_denial_outlives_its_principal(own: Account) -> None:
     assert (denial["Statements"][0]["Sid"], denial["CurrentDecision"]) == ("No", "unknown")
 
 
+@pytest.mark.long
 def test_today_s_outcome_is_unknown_if_an_input_cannot_be_looked_up(own: Account) -> None:
     secrets, as_user = own.client("secretsmanager"), own.client("secretsmanager", own.user)
     denied(as_user.describe_secret, SecretId="db")
@@ -295,6 +297,7 @@ def test_today_s_outcome_is_unknown_if_an_input_cannot_be_looked_up(own: Account
     assert current == dict.fromkeys(unknown, "unknown") | {"ListSecretVersionIds": "allowed"}
 
 
+@pytest.mark.long
 def test_today_s_outcome_is_unknown_if_the_request_leads_to_another_resource(own: Account) -> None:
     own.give(EVERYTHING | {"Action": "secretsmanager:*"})
     own.iam.create_user(UserName="leaver")
@@ -347,6 +350,7 @@ def test_a_session_s_denial_needs_permission_on_its_user_or_role(own: Account) -
                 reader.explain_denial(event)
 
 
+@pytest.mark.long
 def test_a_web_identity_s_denial_names_the_unmet_condition(own: Account) -> None:
     provider = f"arn:aws:iam::{own.id}:oidc-provider/idp.example.com"
     trust = {"Effect": "Allow", "Principal": {"Federated": provider}, "Action": "sts:AssumeRoleWithWebIdentity"}

@@ -111,6 +111,7 @@ def test_large_waiting_calls_leave_room_for_another_account(tmp_path: Path) -> N
         assert outcome(busy.send()) == "signed"
 
 
+@pytest.mark.long
 def test_wrong_signatures_keep_no_parsed_body_and_throttle_nobody(tmp_path: Path) -> None:
     with serving(tmp_path) as (server, api, _):
         signer = Signer(api, "1" * 12, MANY_VALUES)

@@ -43,6 +43,7 @@ def test_grants_are_listed_as_they_were_made(kms, account, key):
     assert again["GrantToken"] != made["GrantToken"]
 
 
+@pytest.mark.long
 def test_lists_come_in_pages(kms, account, key):
     retiring, other = people.User(account).arn, people.User(account).arn
     made = set()

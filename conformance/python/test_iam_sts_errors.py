@@ -63,6 +63,7 @@ def test_terraform_can_retry_until_a_principal_or_role_exists(owner: Account) ->
     refused(iam.update_assume_role_policy, *invalid, RoleName="r", PolicyDocument=trust)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("waiter", "member"),
     [

@@ -110,6 +110,7 @@ def test_an_instance_profile(iam: Client, role: str, account: str) -> None:
     refused(iam.delete_instance_profile, "NoSuchEntity", text, **profile)
 
 
+@pytest.mark.long
 def test_a_user_with_everything(iam: Client, name: str) -> None:
     """Terraform's aws_iam_user with force_destroy, and Ansible's iam_user, which describes a user by it all."""
     user = {"UserName": name}

@@ -81,6 +81,7 @@ def test_documents_come_back_as_they_were(iam, user):
         refused(get, "NoSuchEntity", text, **name, PolicyName="read")
 
 
+@pytest.mark.long
 def test_lists_come_in_pages(iam):
     names = {f"page{number}" for number in range(7)}
     for name in names:

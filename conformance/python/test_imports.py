@@ -127,10 +127,10 @@ def key(kms):
 
 # Finding large primes takes seconds, so the longer wrapping keys carry these alone.
 CARRIED_BY_LONG_KEYS = ["SYMMETRIC_DEFAULT", "ECC_NIST_P521", "RSA_4096"]
-# Every change tries each spec, algorithm and wrapping key, and `prove` their combinations.
+# Every change tries each algorithm, wrapping key and spec but the long RSA keys, and `prove` all combinations.
 COMBINATIONS = [
     (spec, algorithm, wrapping)
-    if (algorithm, wrapping) == (AES[1], "RSA_2048")
+    if ((algorithm, wrapping) == (AES[1], "RSA_2048") and spec not in ("RSA_3072", "RSA_4096"))
     or (spec == "SYMMETRIC_DEFAULT" and (wrapping == "RSA_2048" or algorithm == OAEP[1]))
     or (spec, wrapping) == ("ECC_NIST_P256", "RSA_2048")
     or not fits(spec, algorithm, wrapping)
@@ -289,6 +289,7 @@ def test_material_that_is_not_what_was_asked_for(kms, key):
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("spec, shortest", HMACS.items())
 def test_hmac_material_is_as_long_as_its_hash(kms, spec, shortest):
     key = Imported(kms, spec)
@@ -326,6 +327,7 @@ def in_ber(der):
     return b"\x30\x80" + der[header:] + b"\x00\x00"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("spec", ["RSA_2048", "ECC_NIST_P256", "ECC_NIST_EDWARDS25519"])
 def test_private_keys_in_ber_are_the_same_keys(kms, spec):
     key, material = Imported(kms, spec), make_material(spec)
@@ -336,6 +338,7 @@ def test_private_keys_in_ber_are_the_same_keys(kms, spec):
     assert kms.get_public_key(KeyId=key.id)["PublicKey"] == public
 
 
+@pytest.mark.long
 def test_material_of_another_spec(kms):
     key = Imported(kms, "ECC_NIST_P256")
     for material in [make_material("ECC_NIST_P384"), make_material("ECC_SECG_P256K1"), b"\x30\x00"]:
@@ -374,6 +377,7 @@ def in_days(days):
     return datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=days)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("more, text", [
     ({}, "A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES"),
     ({"ExpirationModel": "KEY_MATERIAL_EXPIRES"},
@@ -426,6 +430,7 @@ def test_keys_that_import_nothing(kms, key):
     refused(kms.delete_imported_key_material, "UnsupportedOperationException", text, KeyId=own)
 
 
+@pytest.mark.long
 def test_related_keys_import_each_for_itself(kms, account):
     key = Imported(kms, MultiRegion=True)
     first, second = os.urandom(32), os.urandom(32)

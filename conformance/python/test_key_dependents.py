@@ -113,7 +113,16 @@ def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> 
         wait_for_causes(account, 0)
 
 
-@pytest.mark.parametrize("change", ["moved-alias", "deleted-alias", "new-default", "no-default", "per-request"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        "moved-alias",
+        pytest.param("deleted-alias", marks=pytest.mark.long),
+        pytest.param("new-default", marks=pytest.mark.long),
+        pytest.param("no-default", marks=pytest.mark.long),
+        "per-request",
+    ],
+)
 def test_objects_keep_their_key_needed_until_they_are_gone(server: ConsoleServer, change: str) -> None:
     account, arn = Account(server), f"arn:aws:s3:::{change}"
     old, new, s3 = account.key("objects"), account.key("new"), account.client("s3")

@@ -86,6 +86,7 @@ def test_a_preview_has_only_findings_that_the_report_has(aged: Account, reader: 
         api.get_key_report(Preview=True, Format="csv")
 
 
+@pytest.mark.long
 def test_pages_of_any_size_make_the_same_report(aged: Account) -> None:
     whole, paged = report(aged, aged.root), report(aged, aged.root, Limit=1)
     assert {**whole, "report": None} == {**paged, "report": None}
@@ -135,6 +136,7 @@ def users_of(entry: Json) -> set[str]:
     return {row["principal"].split(":")[-1] for row in entry["access"] if row["use"]}
 
 
+@pytest.mark.long
 def test_a_key_behind_a_service_lists_only_the_users_of_that_service(aged: Account) -> None:
     account = Account(aged.server)
     secrets, reader = account.client("secretsmanager"), auditor(account)
@@ -181,6 +183,7 @@ def test_a_role_that_admits_strangers_is_found(aged: Account) -> None:
     assert {name for name, key in by_alias(found).items() if "open-role" in findings(key)} == expected
 
 
+@pytest.mark.long
 def test_a_wildcard_with_only_reading_actions_is_found(aged: Account) -> None:
     account = Account(aged.server)
     account.key("described", Policy=key_policy(account, allow("kms:DescribeKey", Principal="*")))
@@ -200,6 +203,7 @@ def test_a_wildcard_with_only_reading_actions_is_found(aged: Account) -> None:
     assert findings(found["secrets"][0])["open-to-everyone"].endswith("for DescribeSecret.")
 
 
+@pytest.mark.long
 def test_the_printable_report_is_sorted_and_its_summary_names_the_keys(aged: Account) -> None:
     whole, paged = (render(aged, aged.root, Format="html", Limit=size).partition("</header>")[2] for size in (1000, 2))
     names = re.findall("<h3>(alias/.*?)</h3>", whole)
@@ -323,6 +327,7 @@ def test_a_long_export_shows_progress_and_can_be_interrupted(tmp_path: Path, int
     assert left == ([".strongroom"] if interruption == signal.SIGKILL else [])
 
 
+@pytest.mark.long
 def test_the_credential_report_agrees_with_iam(aged: Account, reader: Json) -> None:
     iam = aged.client("iam", reader)
     aged.iam.create_user(UserName="=a,b")

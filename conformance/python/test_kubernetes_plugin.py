@@ -185,6 +185,7 @@ def test_kms_may_start_later_and_restart(folder: Path) -> None:
             assert plugin.decrypt(stored) == SEED
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("error", ["KMSInternalException", "ThrottlingException"])
 def test_transient_errors_are_retried(folder: Path, error: str) -> None:
     (folder / "faults.toml").write_text(f'[[fault]]\noperations = ["Decrypt"]\nnext = 2\nerror = "{error}"\n')
@@ -218,6 +219,7 @@ def test_a_group_gets_the_socket_only_in_a_folder_that_it_can_enter(cluster: Clu
         )
 
 
+@pytest.mark.long
 def test_the_guide_writes_no_configuration_without_an_endpoint(endpoint: str, folder: Path) -> None:
     variables = {"AWS_ENDPOINT_URL": "", "AWS_ENDPOINT_URL_KMS": endpoint, "AWS_ENDPOINT_URL_IAM": endpoint}
     variables |= {"AWS_SECRET_ACCESS_KEY": "test", "AWS_DEFAULT_REGION": "us-east-1"}
@@ -226,6 +228,7 @@ def test_the_guide_writes_no_configuration_without_an_endpoint(endpoint: str, fo
     assert not (folder / "kubernetes.env").exists()
 
 
+@pytest.mark.long
 def test_concurrent_calls_get_their_own_answers(cluster: Cluster) -> None:
     seeds = [number.to_bytes(32) for number in range(50)]
     with cluster.plugin() as plugin, ThreadPoolExecutor(64) as pool:
@@ -261,6 +264,7 @@ def test_unusable_keys_and_credentials_are_reported(cluster: Cluster) -> None:
             assert (reason in status.healthz, status.key_id) == (True, ""), status
 
 
+@pytest.mark.long
 def test_invalid_options_are_rejected(cluster: Cluster) -> None:
     (cluster.folder / "open").mkdir()
     (cluster.folder / "open").chmod(0o755)

@@ -29,6 +29,7 @@ def queries(count: int) -> dict[str, Any]:
     }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("protocol", ["json", "query", "smithy-rpc-v2-cbor"])
 def test_data_of_so_many_metrics_are_asked_for_at_once(account: str, protocol: str) -> None:
     wire = Wire(clients.of_session(clients.session(account), "cloudwatch"), protocol)
@@ -40,6 +41,7 @@ def test_data_of_so_many_metrics_are_asked_for_at_once(account: str, protocol: s
     assert (raw["status_code"], told["Error"]["Message"]) == (400, text)
 
 
+@pytest.mark.long
 def test_a_key_has_so_many_aliases(kms: BaseClient, key: str) -> None:
     for number in range(50):
         kms.create_alias(AliasName=f"alias/limit-{number}", TargetKeyId=key)

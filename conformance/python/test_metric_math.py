@@ -114,6 +114,7 @@ def test_a_metric_of_another_account_is_forbidden(owner: Account) -> None:
     assert (result["StatusCode"], result["Values"]) == ("Forbidden", [])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("expression", "text"),
     [

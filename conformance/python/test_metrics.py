@@ -30,6 +30,7 @@ def requests(samples, operation, result):
     return samples["strongroom_requests_total", labels]
 
 
+@pytest.mark.long
 def test_the_reference_parser_takes_it():
     families, _ = scrape()
     types = {name: family.type for name, family in families.items()}
@@ -60,6 +61,7 @@ def test_calls_of_a_client_are_counted(kms):
     assert grown("Encrypt", "server_error") == 0
 
 
+@pytest.mark.long
 def test_a_histogram_ends_in_all_it_counted(kms):
     kms.list_keys()
     _, samples = scrape()

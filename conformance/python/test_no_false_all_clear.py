@@ -39,6 +39,7 @@ def assume(account: Account, caller: Json, role: str) -> Json:
     return dict(account.client("sts", caller).assume_role(RoleArn=role, RoleSessionName="s-1")["Credentials"])
 
 
+@pytest.mark.long
 def test_a_use_of_each_service_is_found_by_person_and_by_resource(server: ConsoleServer) -> None:
     account = Account(server)
     user = account.user("ines", allow("sts:AssumeRole"))
@@ -109,6 +110,7 @@ def test_a_kmip_client_is_found_by_its_name_and_its_object(server: ConsoleServer
     assert search(AccessApi(server.endpoint, account.id), Principal="db", Resource="master", Operations=["Get"])
 
 
+@pytest.mark.long
 def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Path) -> None:
     url, providers = f"http://127.0.0.1:{free_ports(1)[0]}", Path(identity_provider.__file__).with_name("oidc.toml")
     with running(tmp_path, f"--vault={url}", f"--oidc={providers}") as server:
@@ -150,6 +152,7 @@ def test_a_use_of_the_vault_port_is_found_by_person_and_by_resource(tmp_path: Pa
         assert "only the token's subject finds every call" in refused
 
 
+@pytest.mark.long
 def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None:
     account = Account(server)
     key, role = account.key("shared"), account.role("r2", allow("*"))
@@ -166,6 +169,7 @@ def test_summaries_name_each_person_behind_a_role(server: ConsoleServer) -> None
     assert f"user/nina as {role}  payroll" in own and "mallory" not in own
 
 
+@pytest.mark.long
 def test_the_people_of_one_role_hide_no_other_user_of_a_key(server: ConsoleServer) -> None:
     account = Account(server)
     key, role, host = account.key("shared"), account.role("staff", allow("*")), account.user("host", allow("kms:*"))
@@ -177,6 +181,7 @@ def test_the_people_of_one_role_hide_no_other_user_of_a_key(server: ConsoleServe
     assert host["Arn"] in printed and "and 1 more" in printed, printed
 
 
+@pytest.mark.long
 def test_an_empty_search_says_which_uses_are_not_recorded(server: ConsoleServer) -> None:
     account = Account(server, DEVELOPMENT_ACCOUNT)
     reader, s3 = account.user("reader", allow("s3:*", "kms:ListKeys")), account.client("s3")
@@ -248,6 +253,7 @@ def test_deleting_a_key_shows_its_files_and_its_recent_users(server: ConsoleServ
         assert "Not checked" in printed
 
 
+@pytest.mark.long
 def test_a_volume_that_is_no_known_dependent_shows_as_a_use(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = MovedClock(tmp_path)
     clock.set_ahead(-200 * 24 * 60 * 60)
@@ -266,6 +272,7 @@ def test_a_volume_that_is_no_known_dependent_shows_as_a_use(tmp_path: Path, monk
             assert f"{host['Arn']}, last Encrypt at" in printed and "Not checked" in printed, printed
 
 
+@pytest.mark.long
 def test_inventories_show_the_rotation_of_managed_keys_and_no_signer_for_a_ca(server: ConsoleServer) -> None:
     account = Account(server)
     account.client("secretsmanager").create_secret(Name="a", SecretString="a")

@@ -31,7 +31,10 @@ def algorithms(spec, usage):
     return (specs.SIGNING | others)[spec]
 
 
-@pytest.mark.parametrize("spec, usage", PAIRS)
+@pytest.mark.parametrize(
+    "spec, usage",
+    [pytest.param(*pair, marks=pytest.mark.long if pair[0] in ("RSA_3072", "RSA_4096") else ()) for pair in PAIRS],
+)
 def test_public_keys(kms, key_of, spec, usage):
     key = key_of(spec, usage)
     reply = kms.get_public_key(KeyId=key)

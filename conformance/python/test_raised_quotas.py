@@ -44,6 +44,7 @@ def trust(characters: int) -> str:
     return json.dumps(document)
 
 
+@pytest.mark.long
 def test_a_role_has_more_policies_and_a_longer_trust_policy(iam: BaseClient) -> None:
     iam.create_role(RoleName="role", AssumeRolePolicyDocument=trust(4096))
     text = "Cannot exceed quota for ACLSizePerRole: 4096"

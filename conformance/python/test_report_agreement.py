@@ -340,6 +340,7 @@ def check_parameters(server: ConsoleServer, seed: int) -> collections.Counter[st
     return seen
 
 
+@pytest.mark.long
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 22), marks=pytest.mark.long)], ids=["few", "many"])
 def test_the_readers_of_parameters_agree_with_real_calls(tmp_path: Path, seeds: range) -> None:

@@ -88,6 +88,7 @@ def test_the_history_comes_in_pages(kms, key):
     refused(kms.list_key_rotations, "InvalidMarkerException", "", KeyId=other, Marker=marker)
 
 
+@pytest.mark.long
 def test_twenty_five_rotations_on_demand_and_no_more(kms, key):
     for _ in range(25):
         kms.rotate_key_on_demand(KeyId=key)

@@ -46,7 +46,13 @@ def changed(signature):
     return signature[:-1] + bytes([signature[-1] ^ 1])
 
 
-@pytest.mark.parametrize("spec, algorithm", specs.every_signing_algorithm())
+@pytest.mark.parametrize(
+    "spec, algorithm",
+    [
+        pytest.param(spec, algorithm, marks=pytest.mark.long if spec in ("RSA_3072", "RSA_4096") else ())
+        for spec, algorithm in specs.every_signing_algorithm()
+    ],
+)
 def test_messages_and_their_hashes(kms, key_of, spec, algorithm):
     key = key_of(spec, USAGE)
     public = public_key(kms, key)
@@ -66,6 +72,7 @@ def test_messages_and_their_hashes(kms, key_of, spec, algorithm):
     assert signatures["RAW"] == signatures["DIGEST"] or "PKCS1" not in algorithm
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("spec, algorithm", specs.every_signing_algorithm())
 def test_the_longest_message(kms, key_of, spec, algorithm):
     key, message = key_of(spec, USAGE), os.urandom(4096)

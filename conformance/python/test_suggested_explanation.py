@@ -79,6 +79,7 @@ def test_it_explains_another_account_s_key_and_never_answers_yes(server: Console
     assert text.startswith("NO: ") and "No policy decision is recorded" in text and "YES" not in text
 
 
+@pytest.mark.long
 def test_it_takes_the_request_id_of_any_client_and_refuses_other_input(server: ConsoleServer) -> None:
     account, explain = Account(server), f"explain --data {server.data} --request"
     user = account.user("bob")
@@ -94,6 +95,7 @@ def test_it_takes_the_request_id_of_any_client_and_refuses_other_input(server: C
     assert "--request" in run(server, f"{explain} ''", 2)
 
 
+@pytest.mark.long
 def test_it_gives_the_next_step_if_the_call_names_no_key(server: ConsoleServer) -> None:
     owner, guest, explain = Account(server), Account(server), f"explain --data {server.data}"
     encrypted = owner.kms.encrypt(KeyId=owner.key("files"), Plaintext=b"text")

@@ -8,6 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("service", "operation", "parameters"),
     [

@@ -65,6 +65,7 @@ def reader(tmp_path_factory: pytest.TempPathFactory) -> Reader:
     return Reader(tmp_path_factory.mktemp("g"))
 
 
+@pytest.mark.long
 def test_accounts_audit_and_usage(reader: Reader) -> None:
     (reader.folder / "docs").symlink_to(ROOT / "docs")
     delivery, _ = reader.step("audit", "[delivery]", "toml").split("[delivery.s3]")
@@ -80,12 +81,14 @@ def test_accounts_audit_and_usage(reader: Reader) -> None:
     assert '"IsLogging": true' in printed
 
 
+@pytest.mark.long
 def test_s3_in_development(reader: Reader) -> None:
     url = "$(tail -n 1 printed)"
     reader.follow(development(reader.step("s3", "presign")), f'curl --silent --fail "{url}" > fetched')
     assert (reader.folder / "fetched").read_text() == "an invoice\n"
 
 
+@pytest.mark.long
 def test_s3_in_production(reader: Reader) -> None:
     gateway = [
         "{ exec " + reader.step("s3", "--folder") + "} > gateway &",
@@ -108,6 +111,7 @@ def test_s3_in_production(reader: Reader) -> None:
     assert (reader.folder / "fetched").read_text() == "an invoice\n"
 
 
+@pytest.mark.long
 def test_a_cluster_signs_a_file_and_is_restored(reader: Reader) -> None:
     page = "docs/operations/cloudhsm.md"
     create, users, sign, *later = (reader.step("cloudhsm", text) for text in blocks(page))
@@ -137,6 +141,7 @@ def test_a_cluster_signs_a_file_and_is_restored(reader: Reader) -> None:
     assert "Verified OK" in printed
 
 
+@pytest.mark.long
 def test_the_hsm_command_line(reader: Reader) -> None:
     printed = reader.follow(
         development(blocks("docs/start.md")[0]),

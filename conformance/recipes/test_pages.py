@@ -26,6 +26,7 @@ def test_coming_from_aws_emulator(tmp_path: pathlib.Path) -> None:
         assert outcome in Shell(folder).run("python -m pytest -p no:cacheprovider test_job.py || true")
 
 
+@pytest.mark.long
 def test_sops(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
     create, encrypt, replace, _, _ = blocks("recipes/sops.md")
@@ -38,6 +39,7 @@ def test_sops(tmp_path: pathlib.Path) -> None:
     assert user["KEY"] not in (tmp_path / ".sops.yaml").read_text()
 
 
+@pytest.mark.long
 def test_sops_with_a_role(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
     create, encrypt, _, export_sts, name_role = blocks("recipes/sops.md")
@@ -57,6 +59,7 @@ def test_sops_with_a_role(tmp_path: pathlib.Path) -> None:
     assert "AccessDenied" in shell.run("! sops decrypt secrets/app.yaml", **caller)
 
 
+@pytest.mark.long
 def test_mongodb(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
     start, create, run = blocks("recipes/mongodb.md")
@@ -72,6 +75,7 @@ def test_mongodb(tmp_path: pathlib.Path) -> None:
     assert person["number"].subtype == 6
 
 
+@pytest.mark.long
 def test_kubernetes(tmp_path: pathlib.Path) -> None:
     shell = Shell(tmp_path)
     [create] = blocks("recipes/kubernetes.md")

@@ -50,11 +50,13 @@ def copied(recipe, folder):
     return pathlib.Path(shutil.copytree(RECIPES / recipe, folder / recipe))
 
 
+@pytest.mark.long
 def test_pytest(run, tmp_path):
     printed = run("python", "-m", "pytest", "-q", "-p", "no:cacheprovider", folder=copied("pytest", tmp_path))
     assert b"10 passed" in printed
 
 
+@pytest.mark.long
 def test_javascript(run, tmp_path):
     folder = copied("javascript", tmp_path)
     (folder / "node_modules").symlink_to(ROOT / "conformance" / "javascript" / "node_modules")
@@ -73,6 +75,7 @@ def test_rust_recipe_starts_a_server():
             server.terminate()
 
 
+@pytest.mark.long
 def test_encryption_sdk(run, key):
     folder, plain = RECIPES / "encryption-sdk", os.urandom(100_000)
     sealed = run("python", "seal.py", key, folder=folder, input=plain)
@@ -80,6 +83,7 @@ def test_encryption_sdk(run, key):
     assert run("python", "seal.py", "--open", key, folder=folder, input=sealed) == plain
 
 
+@pytest.mark.long
 def test_secrets_file(run, key):
     folder = RECIPES / "secrets-file"
     plain = {"database": {"user": "app", "password": "correct horse"}, "ports": [5432, None]}
@@ -95,6 +99,7 @@ def test_secrets_file(run, key):
         run("python", "secrets_file.py", "open", folder=folder, input=json.dumps(sealed).encode())
 
 
+@pytest.mark.long
 def test_infrastructure(run, tmp_path):
     folder = copied("infrastructure", tmp_path)
     first = run("./apply.sh", folder=folder).decode().splitlines()

@@ -3,6 +3,7 @@
 import pathlib
 import re
 
+import pytest
 from deployment import eventually
 from new_server import NewServer
 from pages import ROOT, Shell
@@ -30,6 +31,7 @@ EXPECTED = {
 }
 
 
+@pytest.mark.long
 def test_each_command_gives_its_evidence(tmp_path: pathlib.Path) -> None:
     page = (ROOT / "docs/operations/standards.md").read_text()
     third_column = " ".join(re.findall(r"^\|[^|]*\|[^|]*\|([^|]*)\|[^|]*\|$", page, re.MULTILINE))

@@ -224,6 +224,7 @@ def test_a_copy_shares_no_key_with_its_original(machine: Machine) -> None:
     machine.run("strongroom-volume check copy", "cryptsetup open --test-passphrase --key-file recovery volume")
 
 
+@pytest.mark.long
 def test_changing_the_key_keeps_the_data_key(machine: Machine) -> None:
     machine.encrypted("volume")
     passphrase, before = machine.passphrase("volume"), machine.digest("volume")
@@ -246,7 +247,7 @@ def test_changing_the_key_keeps_the_data_key(machine: Machine) -> None:
     [
         ("copy volume", "cryptsetup", "reencrypt", signal.SIGKILL),
         pytest.param("copy volume", "cryptsetup", "import", signal.SIGTERM, marks=pytest.mark.long),
-        ("encrypt plain", "qemu-img", "convert", signal.SIGKILL),
+        pytest.param("encrypt plain", "qemu-img", "convert", signal.SIGKILL, marks=pytest.mark.long),
     ],
 )
 def test_an_interrupted_copy_leaves_the_original_intact(
@@ -268,6 +269,7 @@ def test_an_interrupted_copy_leaves_the_original_intact(
     assert machine.plaintext("target") == CONTENT
 
 
+@pytest.mark.long
 @needs_root
 def test_a_paused_reencryption_is_not_a_copy(machine: Machine) -> None:
     machine.encrypted("volume")
@@ -297,7 +299,7 @@ def check_passphrases(machine: Machine) -> None:
     machine.run(*(f"cryptsetup open --test-passphrase --key-file {name} volume" for name in ("first", "second")))
 
 
-@pytest.mark.parametrize("version", ["luks1", "luks2"])
+@pytest.mark.parametrize("version", ["luks1", pytest.param("luks2", marks=pytest.mark.long)])
 def test_binding_keeps_the_data_and_the_passphrases(machine: Machine, version: str) -> None:
     data, before = format_foreign(machine, version), machine.digest("volume")
     dump = machine.run("cryptsetup luksDump -q --dump-volume-key --key-file first volume")
@@ -434,6 +436,7 @@ def test_bad_input_changes_nothing(machine: Machine) -> None:
     assert [machine.digest(name) for name in ("volume", "target")] == before
 
 
+@pytest.mark.long
 def test_a_token_opens_only_its_own_volume(machine: Machine) -> None:
     machine.encrypted("volume")
     token = machine.metadata("volume")["tokens"]["0"]
@@ -518,6 +521,7 @@ def test_a_link_that_moves_does_not_redirect_a_copy(machine: Machine) -> None:
     assert machine.plaintext("target") == CONTENT
 
 
+@pytest.mark.long
 @needs_root
 def test_a_source_with_one_damaged_header_is_copied_unchanged(machine: Machine) -> None:
     machine.encrypted("volume")
@@ -547,8 +551,8 @@ def test_a_volume_stays_usable_during_reencryption(machine: Machine) -> None:
     ("command", "step"),
     [
         ('change-key volume --key "$KEY"', "import"),
-        ("add-recovery-key volume", "luksAddKey"),
-        ("open volume name", "name"),
+        pytest.param("add-recovery-key volume", "luksAddKey", marks=pytest.mark.long),
+        pytest.param("open volume name", "name", marks=pytest.mark.long),
     ],
 )
 def test_an_image_stays_locked_until_the_last_step(machine: Machine, command: str, step: str) -> None:
@@ -637,6 +641,7 @@ def test_a_hangup_cleans_up_unless_it_is_ignored(machine: Machine) -> None:
     assert machine.plaintext("volume") == CONTENT
 
 
+@pytest.mark.long
 def test_a_header_without_data_is_not_copied(machine: Machine) -> None:
     machine.encrypted("volume")
     machine.blank("target")
@@ -656,6 +661,7 @@ def test_readers_report_a_locked_image(machine: Machine) -> None:
         assert "is locked" in machine.run(f"! flock plain strongroom-volume {command} plain")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("failure", ["false", "kill -TERM $PPID"])
 def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine, failure: str) -> None:
     machine.encrypted("volume")
@@ -666,7 +672,16 @@ def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine, failur
     assert json.loads(machine.run("strongroom-volume show volume 2> warnings"))["key"] == new
 
 
-@pytest.mark.parametrize("kind", ["qcow2", "vmdk", "vpc", "vhdx", "vdi"])
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "qcow2",
+        pytest.param("vmdk", marks=pytest.mark.long),
+        pytest.param("vpc", marks=pytest.mark.long),
+        pytest.param("vhdx", marks=pytest.mark.long),
+        pytest.param("vdi", marks=pytest.mark.long),
+    ],
+)
 def test_a_container_format_is_not_taken_for_a_disk(machine: Machine, kind: str) -> None:
     machine.run(f"qemu-img convert -O {kind} plain image", "truncate --size %512 image")
     machine.blank("volume", 64 * MIB)

@@ -36,6 +36,7 @@ def test_the_container_recipe_needs_no_static_key(pod: Pod) -> None:
     assert "AWS_SECRET_ACCESS_KEY" not in printed and "AWS_WEB_IDENTITY_TOKEN_FILE" not in printed
 
 
+@pytest.mark.long
 def test_the_container_recipe_creates_a_role_and_variables_that_suffice(pod: Pod) -> None:
     pod.iam.delete_role_policy(RoleName="orders", PolicyName="use")
     pod.iam.delete_role(RoleName="orders")
@@ -50,6 +51,7 @@ def test_the_container_recipe_creates_a_role_and_variables_that_suffice(pod: Pod
     assert pod.run("strongroom run --secret shop/env -- printenv PASSWORD") == "correct horse\n"
 
 
+@pytest.mark.long
 def test_run_assumes_its_role_once(pod: Pod) -> None:
     pod.shell.run("printf 1 | strongroom secret put a")
     pod.shell.run("printf 2 | strongroom parameter put /x/B; printf 3 | strongroom parameter put /y/C")
@@ -82,6 +84,7 @@ def test_a_bad_token_is_explained_and_nothing_replaces_it(pod: Pod) -> None:
         assert expected in printed and ENCODED not in printed, printed
 
 
+@pytest.mark.long
 def test_an_error_names_the_variable(pod: Pod) -> None:
     token = pod.token.read_text()
     for name, value in [
@@ -96,11 +99,13 @@ def test_an_error_names_the_variable(pod: Pod) -> None:
         assert name in printed and "admin.env" not in printed and ENCODED not in printed, printed
 
 
+@pytest.mark.long
 def test_the_wrong_port_is_explained(pod: Pod) -> None:
     metrics = os.environ["STRONGROOM_METRICS"].removesuffix("/metrics")
     assert "use the port of the server's `listen`" in pod.run("! strongroom whoami", AWS_ENDPOINT_URL=metrics)
 
 
+@pytest.mark.long
 def test_a_denial_leads_to_the_trust_condition(pod: Pod) -> None:
     pod.token.write_text(identity_provider.token("other"))
     printed = pod.run("! strongroom whoami")
@@ -109,6 +114,7 @@ def test_a_denial_leads_to_the_trust_condition(pod: Pod) -> None:
     assert SUBJECT in pod.shell.run(explain)
 
 
+@pytest.mark.long
 def test_profiles_form_chains_without_loops(pod: Pod, tmp_path: pathlib.Path) -> None:
     user = create_user(pod.iam)
     trust = {
@@ -170,6 +176,7 @@ print(boto3.client("kms").list_keys()["Keys"])"""
     assert pod.run(f"python -c '{call}'", **variables) == "[]\n"
 
 
+@pytest.mark.long
 def test_written_settings_serve_node_and_keep_its_other_cas(tmp_path: pathlib.Path) -> None:
     start = development("strongroom dev ").replace("--json", "--json --tls")
     load = """. strongroom-data/aws.env

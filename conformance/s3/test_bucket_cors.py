@@ -45,6 +45,7 @@ def test_the_first_matching_rule_answers_a_preflight(s3: Client, bucket: str) ->
     refused(s3.get_bucket_cors, 404, "NoSuchCORSConfiguration", Bucket=bucket)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("rules", "code"),
     [

@@ -93,6 +93,7 @@ def test_create_bucket_succeeds_only_with_its_tags(s3: Client, control: Client, 
     refused(s3.create_bucket, 409, "BucketAlreadyOwnedByYou", Bucket=bucket, CreateBucketConfiguration={"Tags": given})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("change", "status", "code"),
     [
@@ -174,6 +175,7 @@ def test_a_bucket_can_have_the_name_of_the_api_version(s3: Client) -> None:
     s3.delete_bucket(Bucket="v20180820")
 
 
+@pytest.mark.long
 def test_other_operations_are_refused_by_name(control: Client, account: str) -> None:
     for operation in set(MODEL.operation_names) - SERVED - OF_OTHER_SERVICES:
         arguments = sample(MODEL.operation_model(operation).input_shape) | {"AccountId": account}

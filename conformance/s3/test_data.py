@@ -122,6 +122,7 @@ def test_completion_verifies_checksums(s3: Client, bucket: str, algorithm: str, 
     assert s3.head_object(Bucket=bucket, Key="k", ChecksumMode="ENABLED")[member] == right
 
 
+@pytest.mark.long
 def test_reads_beside_a_writer_succeed(s3: Client, bucket: str) -> None:
     bodies, done = [b"a" * 20_000, b"b" * 30_000], threading.Event()
 
@@ -146,6 +147,7 @@ def test_a_random_history_matches_the_model(s3: Client, bucket: str) -> None:
     assert {200, 204, 412} <= set(statuses)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key", ["a/", "a/b", "/a", ".uploads/a", "a.versions/b"])
 def test_a_key_is_stored_beside_others_or_refused(s3: Client, bucket: str, key: str) -> None:
     s3.put_object(Bucket=bucket, Key="a", Body=b"kept")
@@ -188,7 +190,7 @@ def attributes(s3: Client, bucket: str, key: str) -> dict[str, object]:
 
 
 @pytest.mark.parametrize("size", [1, 2 * MIB])
-@pytest.mark.parametrize("is_versioned", [False, True])
+@pytest.mark.parametrize("is_versioned", [pytest.param(False, marks=pytest.mark.long), True])
 def test_writes_store_exactly_their_headers_and_tags(s3: Client, bucket: str, size: int, is_versioned: bool) -> None:
     if is_versioned:
         enable_versioning(s3, bucket)
@@ -210,6 +212,7 @@ def test_writes_store_exactly_their_headers_and_tags(s3: Client, bucket: str, si
         assert read(s3, bucket, key) == b"x" * size
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_versioned", [False, True])
 def test_a_directory_is_no_object_and_an_impossible_key_is_final(s3: Client, bucket: str, is_versioned: bool) -> None:
     if is_versioned:
@@ -282,7 +285,7 @@ def test_a_hidden_null_version_is_not_listed_as_current(s3: Client, bucket: str)
 
 
 @pytest.mark.parametrize("parent", ["", "x/"])
-@pytest.mark.parametrize("size", [1, 2, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(2, marks=pytest.mark.long), pytest.param(3, marks=pytest.mark.long)])
 def test_paging_with_a_partial_name_lists_everything_once(s3: Client, bucket: str, parent: str, size: int) -> None:
     keys = [parent + key for key in ("logs/1", "logs/2", "logs/3", "logs2/a", "logs3/a", "logs4")]
     for key in (*keys, parent + "log/a", parent + "logt/a"):

@@ -78,6 +78,7 @@ def test_each_trail_gets_the_calls_that_it_selects(endpoint: str) -> None:
     assert [event["EventName"] for event in history["Events"]] == ["CreateBucket"]
 
 
+@pytest.mark.long
 def test_writes_record_their_version_and_encryption(endpoint: str) -> None:
     bucket = account = fresh_account()
     s3, trail = client(endpoint, "s3", account), Trail(endpoint, account)
@@ -115,6 +116,7 @@ def test_denied_calls_reach_the_owner_and_the_caller_but_no_other_account(endpoi
     assert of_other == []
 
 
+@pytest.mark.long
 def test_events_have_the_outcome_of_each_object(endpoint: str) -> None:
     bucket = account = fresh_account()
     s3, trail = client(endpoint, "s3", account), Trail(endpoint, account)
@@ -142,6 +144,7 @@ def test_events_have_the_outcome_of_each_object(endpoint: str) -> None:
     )
 
 
+@pytest.mark.long
 def test_an_interrupted_upload_has_an_event(endpoint: str) -> None:
     account = fresh_account()
     s3, trail = client(endpoint, "s3", account), Trail(endpoint, account)
@@ -156,6 +159,7 @@ def test_an_interrupted_upload_has_an_event(endpoint: str) -> None:
     assert event["errorCode"] in ("IncompleteBody", "OutcomeUnknown")
 
 
+@pytest.mark.long
 def test_advanced_selectors_filter_management_events(endpoint: str) -> None:
     account = fresh_account()
     trail = Trail(endpoint, account)
@@ -165,6 +169,7 @@ def test_advanced_selectors_filter_management_events(endpoint: str) -> None:
     assert {event["eventSource"] for event in trail.events()} == {"cloudtrail.amazonaws.com", "iam.amazonaws.com"}
 
 
+@pytest.mark.long
 def test_selectors_that_cannot_work_are_rejected(endpoint: str) -> None:
     trail = Trail(endpoint, fresh_account())
     prefixes = [f"arn:aws:s3:::bucket/{number:0200}" for number in range(499)]

@@ -25,6 +25,9 @@ UNSERVED = re.compile(
     r"|RenameObject|RestoreObject|SelectObjectContent"
 )
 OPERATIONS = [name for name in MODEL.operation_names if name not in OF_OTHER_SERVICES]
+# Every change tries these, and `prove` all.
+IN_CI = {"PutObject", "GetObject", "DeleteObject", "PutBucketEncryption", "PutPublicAccessBlock"}
+IN_CI |= {"PutObjectAcl", "PutObjectRetention", "PutBucketReplication", "RenameObject"}
 
 # Patterns for `Operation.Member`, with the reason why the member needs no effect.
 HARMLESS = {
@@ -231,7 +234,14 @@ def kms_key(account: str) -> str:
     return arn
 
 
-@pytest.mark.parametrize("operation", [name for name in OPERATIONS if UNSERVED.fullmatch(name)])
+@pytest.mark.parametrize(
+    "operation",
+    [
+        pytest.param(name, marks=() if name in IN_CI else pytest.mark.long)
+        for name in OPERATIONS
+        if UNSERVED.fullmatch(name)
+    ],
+)
 def test_unserved_operations_are_refused_without_effect(s3: Client, bucket: str, operation: str) -> None:
     arguments = sample(MODEL.operation_model(operation).input_shape) | {"Bucket": bucket}
     if "Key" in arguments:
@@ -247,7 +257,14 @@ def test_unserved_operations_are_refused_without_effect(s3: Client, bucket: str,
         assert read(s3, bucket, arguments["Key"]) == b"content"
 
 
-@pytest.mark.parametrize("operation", [name for name in OPERATIONS if not UNSERVED.fullmatch(name)])
+@pytest.mark.parametrize(
+    "operation",
+    [
+        pytest.param(name, marks=() if name in IN_CI else pytest.mark.long)
+        for name in OPERATIONS
+        if not UNSERVED.fullmatch(name)
+    ],
+)
 def test_every_input_is_honoured_or_refused(
     s3: Client, new_bucket: Callable[[], str], kms_key: str, operation: str
 ) -> None:
@@ -300,6 +317,7 @@ def test_every_enumeration_is_listed() -> None:
     assert {name for name in relevant if not NOT_ENUMERATED.fullmatch(name)} <= set(ENUMERATIONS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ENUMERATIONS)
 def test_every_enumerated_value_works_or_is_listed(s3: Client, bucket: str, kms_key: str, name: str) -> None:
     path, unsupported = ENUMERATIONS[name]

@@ -204,7 +204,7 @@ def test_earlier_remote_versions_and_unfinished_uploads_stay_counted(remote: Sit
     assert note.startswith("1 object version, 1 unfinished upload at ")
 
 
-@pytest.mark.parametrize("store", ["folder", "remote"])
+@pytest.mark.parametrize("store", ["folder", pytest.param("remote", marks=pytest.mark.long)])
 def test_a_move_undoes_no_write_and_fails_no_read(request: pytest.FixtureRequest, store: str) -> None:
     site: Site = request.getfixturevalue(store)
     s3, (name, old), done = site.s3, site.new_bucket(), threading.Event()
@@ -243,6 +243,7 @@ def test_a_move_undoes_no_write_and_fails_no_read(request: pytest.FixtureRequest
         check(key)
 
 
+@pytest.mark.long
 def test_a_denied_prefix_keeps_its_key_until_the_command_is_repeated(folder: Site) -> None:
     s3, (name, old) = folder.s3, folder.new_bucket()
     for key in ("closed/a", "closed/b", "open"):
@@ -283,6 +284,7 @@ def test_a_running_put_stays_counted_and_the_policy_of_an_unused_bucket_is_exten
     assert written["SSEKMSKeyId"] == folder.key_of(name, "slow") != old
 
 
+@pytest.mark.long
 def test_a_policy_for_a_deleted_user_is_no_obstacle(folder: Site) -> None:
     iam, (name, old) = dev_server.client(folder.endpoint, "iam", ACCOUNT), folder.new_bucket()
     user = {"AWS": iam.create_user(UserName=name)["User"]["Arn"]}

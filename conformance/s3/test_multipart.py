@@ -76,6 +76,7 @@ def test_an_aborted_upload_is_gone(s3: Client, bucket: str) -> None:
     refused(s3.get_object, 404, "NoSuchKey", Bucket=bucket, Key="k")
 
 
+@pytest.mark.long
 def test_parts_are_copied(s3: Client, bucket: str) -> None:
     content = os.urandom(6 * MIB)
     s3.put_object(Bucket=bucket, Key="source", Body=content)
@@ -91,6 +92,7 @@ def test_parts_are_copied(s3: Client, bucket: str) -> None:
     assert read(s3, bucket, "k") == content
 
 
+@pytest.mark.long
 def test_boto3_moves_large_files(s3: Client, bucket: str) -> None:
     content = os.urandom(20 * MIB + 17)
     s3.upload_fileobj(io.BytesIO(content), bucket, "large", Config=buckets.TRANSFER)

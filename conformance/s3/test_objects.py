@@ -52,6 +52,7 @@ def test_a_name_that_a_store_cannot_have_is_refused(s3: Client, bucket: str, nam
     assert s3.list_objects_v2(Bucket=bucket)["KeyCount"] == 0
 
 
+@pytest.mark.long
 def test_every_name_is_a_name(s3: Client, bucket: str) -> None:
     names = [name for name in NAMES if not (buckets.IS_REMOTE and name in NOT_IN_FOLDERS)]
     for name in names:

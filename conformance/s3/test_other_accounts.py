@@ -21,6 +21,7 @@ def test_only_the_owner_accesses_the_policy(s3: Client, bucket: str, document: s
     refused(other.get_bucket_policy, 403, "AccessDenied", Bucket=bucket)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("document")
 def test_the_owner_gets_the_events_of_other_accounts(account: str, bucket: str) -> None:
     other = fresh_account()

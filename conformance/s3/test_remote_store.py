@@ -226,6 +226,7 @@ def test_a_deny_by_tag_needs_no_optional_header(site: Site, name: str) -> None:
     refused(site.s3.put_object, 501, "NotImplemented", Bucket=name, Key="new", Tagging="class=secret")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("status", "code"), [(403, "AccessDenied"), (501, "NotImplemented")])
 @pytest.mark.parametrize("is_versioned", [False, True])
 def test_plain_calls_need_neither_tags_nor_versions(
@@ -379,7 +380,9 @@ def test_a_refused_probe_does_not_classify_the_store(site: Site, name: str, stat
     refused(gateway.put_object, 400, "InvalidRequest", Bucket=name, Key=".uploads/k")
 
 
-@pytest.mark.parametrize("content", [b"s" * 1000, STAGED], ids=["small", "staged"])
+@pytest.mark.parametrize(
+    "content", [pytest.param(b"s" * 1000, marks=pytest.mark.long), STAGED], ids=["small", "staged"]
+)
 def test_a_copy_to_another_key_or_onto_itself_has_new_ciphertext(
     site: Site, s3: Client, name: str, content: bytes
 ) -> None:

@@ -125,7 +125,7 @@ def bucket_target(site: Deployment) -> str:
     )
 
 
-@pytest.mark.parametrize("kind", ["folder", "bucket"])
+@pytest.mark.parametrize("kind", ["folder", pytest.param("bucket", marks=pytest.mark.long)])
 def test_a_lost_machine_is_recovered_with_its_objects(site: Deployment, kind: str) -> None:
     production = Production(site, FOLDER if kind == "folder" else bucket_target(site))
     s3 = production.s3
@@ -245,6 +245,7 @@ def test_a_copy_under_load_is_consistent_after_a_kill(site: Deployment) -> None:
         assert read(production.s3, "orders", key) == expected
 
 
+@pytest.mark.long
 def test_root_restores_the_objects_for_the_servers_user(site: Deployment) -> None:
     production = Production(site, FOLDER)
     production.s3.put_object(Bucket="orders", Key="kept", Body=LONG)
@@ -288,6 +289,7 @@ def test_a_clone_leaves_the_copies_of_its_original(site: Deployment) -> None:
     assert set((site.folder / "disk").glob("objects-*/copies/*")) == before
 
 
+@pytest.mark.long
 def test_copies_stop_before_the_journal_lacks_space(site: Deployment) -> None:
     production = Production(site, FOLDER)
     production.s3.put_object(Bucket="orders", Key="huge", Body=LONG * 20)
@@ -300,6 +302,7 @@ def test_copies_stop_before_the_journal_lacks_space(site: Deployment) -> None:
     eventually(lambda: CONDITION not in production.status() and not production.pieces())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("target", ['folder = "beside"\n', f"{FOLDER}include_objects = false\n"])
 def test_nothing_is_copied_to_the_data_disk_or_against_the_setting(site: Deployment, target: str) -> None:
     production = Production(site, target)

@@ -87,6 +87,7 @@ def test_disabling_the_key_closes_the_bucket(tmp_path: Path) -> None:
     assert buckets.read(root, name, "a-True") == b"open"
 
 
+@pytest.mark.long
 def test_a_folder_is_synchronized(orders: str, tmp_path: Path) -> None:
     here, there = tmp_path / "here", tmp_path / "there"
     for place in ("a.txt", "deep/b.txt", "deep/größe + 1.txt"):
@@ -107,6 +108,7 @@ def test_a_folder_is_synchronized(orders: str, tmp_path: Path) -> None:
     assert len(listed.splitlines()) == 2
 
 
+@pytest.mark.long
 def test_the_trail_shows_who_used_which_key_for_which_object(orders: str, key: str) -> None:
     aws("s3api", "put-object", "--bucket", orders, "--key", "traced")
     found = aws(

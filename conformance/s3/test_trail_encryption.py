@@ -83,6 +83,7 @@ def test_a_key_that_the_trail_cannot_use_is_rejected(endpoint: str) -> None:
     assert cloudtrail.list_trails()["Trails"] == []
 
 
+@pytest.mark.long
 def test_without_recursive_logging_a_trail_omits_its_own_deliveries(endpoint: str) -> None:
     trail = Trail(endpoint, DELIVERY, KmsKeyId=trail_key(endpoint, DELIVERY)[1], RecursiveLogging=False)
     trail.select(
@@ -102,6 +103,7 @@ def test_a_store_that_ignores_encryption_is_reported(tmp_path: Path, account: st
         trail.wait_for_error("EncryptionNotConfirmed")
 
 
+@pytest.mark.long
 def test_files_in_a_folder_decrypt_and_verify(tmp_path: Path, account: str) -> None:
     (tmp_path / "delivery.toml").write_text('[delivery]\nfolder = "trails"\ninterval_seconds = 1\ndigest_seconds = 1\n')
     folder = tmp_path / "trails"

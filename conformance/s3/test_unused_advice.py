@@ -6,6 +6,7 @@ from pathlib import Path
 
 import boto3
 import buckets
+import pytest
 from periods import start_period
 from secret_clients import allow, policy
 from workstation import Workstation
@@ -13,6 +14,7 @@ from workstation import Workstation
 MULTIPART = bytes(9 << 20)
 
 
+@pytest.mark.long
 def test_a_multipart_upload_works_after_the_advice(tmp_path: Path) -> None:
     me = Workstation(tmp_path)
     me.run("key create --alias files")

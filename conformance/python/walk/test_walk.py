@@ -65,7 +65,18 @@ def smallest(shape: Shape) -> object:
     return minimum
 
 
-@pytest.mark.parametrize("title", SERVICES)
+@pytest.mark.parametrize(
+    "title",
+    [
+        pytest.param(
+            it,
+            marks=()
+            if it in ("Key Management Service", "Secrets Manager", "Security Token Service", "CloudWatch")
+            else pytest.mark.long,
+        )
+        for it in SERVICES
+    ],
+)
 def test_other_operations_fail_by_name_with_a_final_error(server: Server, title: str) -> None:
     service = SERVICES[title]
     model, client = service.model, service.account(server).client
@@ -87,6 +98,7 @@ def test_only_harmless_members_are_ignored(server: Server, title: str, operation
     assert walk.ignored() == walk.harmless()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("member", "expected"),
     [("Description", {"Description"}), ("XksKeyId", {"XksKeyId"}), ("Tags", {"Tags.TagKey", "Tags.TagValue"})],
