@@ -153,6 +153,7 @@ def test_only_the_own_ca_is_used(acm: Client, root: Authority, api: str, account
         managed.call("renew_certificate")
 
 
+@pytest.mark.long
 def test_a_host_needs_no_permission_of_kms(acm: Client, root: Authority, connect: Connect, api: str) -> None:
     iam, managed = connect("iam"), Managed.request(acm, root)
     document = policy({"Action": "acm:ExportCertificate", "Resource": managed.arn})

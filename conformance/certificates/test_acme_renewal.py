@@ -132,6 +132,7 @@ def test_an_endpoint_leaves_a_deleted_ca(endpoint: Endpoint, root: Authority, pc
     assert obtain(account)[1] == new.certificate()
 
 
+@pytest.mark.long
 def test_a_move_that_would_break_renewal_is_refused(endpoint: Endpoint, root: Authority, pca: Client) -> None:
     constrained, short_lived = subordinate(pca), Authority.root(pca, UsageMode="SHORT_LIVED_CERTIFICATE")
     External.root().certify(constrained, x509.NameConstraints([x509.DNSName("example.org")], None))

@@ -193,6 +193,7 @@ def test_states(pca: Client, crls: str) -> None:
     root.issue()
 
 
+@pytest.mark.long
 def test_an_expired_root_is_renewed(tmp_path: Path, account: str) -> None:
     with running(tmp_path) as api:
         root = Authority.pending(client(api, "acm-pca", account), "Root")
@@ -266,6 +267,7 @@ def test_lists_have_pages(pca: Client) -> None:
     assert [page["Tags"] for page in pages] == [[tag] for tag in tags]
 
 
+@pytest.mark.long
 def test_revocation_reasons_and_errors(root: Authority, crls: str) -> None:
     lint_crl(empty := root.crl(crls), root.certificate())
     reasons = root.client.meta.service_model.shape_for("RevocationReason").enum

@@ -134,6 +134,7 @@ def test_a_success_with_a_truncated_body_is_a_delivery(owner: Account, webhook: 
     assert webhook.states("manual") == ["ALARM", "OK"]
 
 
+@pytest.mark.long
 def test_a_rejected_message_does_not_block_the_next(owner: Account, webhook: Webhook) -> None:
     webhook.status = 400
     put_manual_alarm(owner)

@@ -154,6 +154,7 @@ def test_accounts_create_providers(iam: BaseClient, account: str, assume: Assume
     refused(lambda: iam.get_open_id_connect_provider(**arn), "NoSuchEntity")
 
 
+@pytest.mark.long
 def test_a_denial_tells_administrators_why(dave: dict[str, str], account: str) -> None:
     def message(call: Callable[[], Any]) -> str:
         with pytest.raises(ClientError) as caught:

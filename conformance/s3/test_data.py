@@ -73,6 +73,7 @@ def test_refusals_keep_multipart_uploads(s3: Client, bucket: str) -> None:
     refused(s3.list_parts, 404, "NoSuchUpload", **upload)
 
 
+@pytest.mark.long
 def test_versions_can_be_deleted_page_by_page(s3: Client, bucket: str) -> None:
     enable_versioning(s3, bucket)
     written = [s3.put_object(Bucket=bucket, Key=key, Body=b"x")["VersionId"] for key in "bbbbbaaaaa"]

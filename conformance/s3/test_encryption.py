@@ -96,6 +96,7 @@ def test_the_context_of_a_request_is_recorded_with_the_object(s3: Client, accoun
     assert [event["requestParameters"]["encryptionContext"] for event in made] == [{"aws:s3:arn": arn, "tenant": "7"}]
 
 
+@pytest.mark.long
 def test_a_bucket_key_asks_kms_once(s3: Client, account: str, bucket: str) -> None:
     key = buckets.new_key(account)
     buckets.encrypted_by(s3, bucket, key, with_bucket_key=True)

@@ -150,6 +150,7 @@ DIGESTS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("algorithm", DIGESTS)
 def test_checksums_that_botocore_does_not_compute(s3: Client, bucket: str, algorithm: str) -> None:
     right = {f"Checksum{algorithm}": DIGESTS[algorithm]}

@@ -170,6 +170,7 @@ def test_an_operator_restores_a_lost_binding(site: Site, s3: Client, name: str) 
     assert read(gateway, name, "k") == b"x"
 
 
+@pytest.mark.long
 def test_bucket_changes_reach_both_sides_or_neither(site: Site, s3: Client, name: str) -> None:
     site.proxy.responses = {"versioning": error(501, "NotImplemented"), "PUT .*-eu$": error(400, "TooManyBuckets")}
     refused(site.s3.put_bucket_versioning, 501, "NotImplemented", Bucket=name, VersioningConfiguration=ENABLED)

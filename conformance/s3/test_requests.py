@@ -138,6 +138,7 @@ def test_completion_evaluates_the_preconditions_of_its_upload(
     assert read(s3, bucket, "k") == b"content"
 
 
+@pytest.mark.long
 def test_a_part_is_read_with_its_checksum(s3: Client, bucket: str) -> None:
     content = io.BytesIO(bytes(8 << 20) + b"end")
     s3.upload_fileobj(content, bucket, "k", ExtraArgs={"ChecksumAlgorithm": "SHA256"}, Config=TRANSFER)
