@@ -49,6 +49,7 @@ def denied(arn, action, resource, because):
     return f"User: {arn} is not authorized to perform: {action} on resource: {resource} because {because}"
 
 
+@pytest.mark.long
 def test_a_user_may_what_a_grant_says_as_long_as_it_is_there():
     secret = key()
     arn, dave = user("dave")
@@ -65,6 +66,7 @@ def test_a_user_may_what_a_grant_says_as_long_as_it_is_there():
     assert reason in fails("AccessDeniedException", *encrypt(secret["KeyId"]), by=dave)
 
 
+@pytest.mark.long
 def test_who_am_i_as_a_user_and_as_a_session():
     arn, credentials = user("whoami", EVERYTHING)
     identity = aws("sts", "get-caller-identity", by=credentials)
@@ -124,6 +126,7 @@ def test_an_application_role_decrypts_in_its_context_and_nothing_else(tmp_path):
     fails("AccessDenied", "iam", "list-users", by=session)
 
 
+@pytest.mark.long
 def test_another_account_needs_the_key_policy_and_its_own_identity_policy():
     arn, caller = user("visitor")
     secret = key(by=OTHER_ROOT)
@@ -176,6 +179,7 @@ def test_revocation_takes_effect_before_it_answers():
     fails("NoSuchEntity", "iam", "get-user", "--user-name", "leaver")
 
 
+@pytest.mark.long
 def test_a_user_made_again_is_somebody_else():
     secret = key()
     arn, first = user("phoenix")
@@ -190,7 +194,12 @@ def test_a_user_made_again_is_somebody_else():
 
 
 @pytest.mark.parametrize(
-    ("action", "decision"), [("kms:Encrypt", "allowed"), ("kms:Decrypt", "explicitDeny"), ("kms:Sign", "implicitDeny")]
+    ("action", "decision"),
+    [
+        pytest.param("kms:Encrypt", "allowed", marks=pytest.mark.long),
+        ("kms:Decrypt", "explicitDeny"),
+        pytest.param("kms:Sign", "implicitDeny", marks=pytest.mark.long),
+    ],
 )
 def test_simulation(action, decision):
     policy = document(

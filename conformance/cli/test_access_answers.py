@@ -85,6 +85,7 @@ def replicated(me: Workstation, kind: str) -> str:
     return str(arn)
 
 
+@pytest.mark.long
 def test_unused_lists_a_group_s_permission_that_only_a_colleague_used(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     for command in ["group add shop", "group join shop dave", "user add erin --group shop"]:
@@ -142,6 +143,7 @@ def test_access_and_the_audit_search_find_the_use_of_a_replica(me: Workstation, 
 
 
 @pytest.mark.parametrize(("kind", "operation"), [("key", "Encrypt"), ("secret", "GetSecretValue")])
+@pytest.mark.long
 def test_a_search_of_the_data_folder_finds_the_use_of_a_replica(tmp_path: Path, kind: str, operation: str) -> None:
     with dev_server.running(tmp_path) as endpoint:
         me = Workstation(tmp_path, endpoint)
@@ -190,7 +192,14 @@ def test_a_user_of_a_ca_s_key_can_only_verify(me: Workstation) -> None:
     assert [row["Actions"] for row in rows(me, "--key ca")] == [["kms:Verify"]]
 
 
-@pytest.mark.parametrize("option", ["--key orders", "--secret shop/db", "--parameter /shop/token"])
+@pytest.mark.parametrize(
+    "option",
+    [
+        "--key orders",
+        pytest.param("--secret shop/db", marks=pytest.mark.long),
+        pytest.param("--parameter /shop/token", marks=pytest.mark.long),
+    ],
+)
 def test_access_lists_who_can_assume_a_role_that_has_it(me: Workstation, option: str) -> None:
     me.run("key create --alias orders")
     me.run("secret put shop/db", b"a")
@@ -206,6 +215,7 @@ def test_access_lists_who_can_assume_a_role_that_has_it(me: Workstation, option:
     assert re.search("^user/dave .* see the role +by assuming role/far", me.run(f"access {option}").decode(), re.M)
 
 
+@pytest.mark.long
 def test_the_hmac_of_transit_is_a_use_of_an_aes_key(tmp_path: Path) -> None:
     with vault_port.running(tmp_path) as port:
         me = Workstation(tmp_path, port.endpoint)
@@ -221,6 +231,7 @@ def test_the_hmac_of_transit_is_a_use_of_an_aes_key(tmp_path: Path) -> None:
         assert (status, "can still call kms:GenerateMac" in notes) == (1, True), notes
 
 
+@pytest.mark.long
 def test_the_advice_of_unused_breaks_no_transit_call(tmp_path: Path) -> None:
     with vault_port.running(tmp_path) as port:
         me = Workstation(tmp_path, port.endpoint)
@@ -247,6 +258,7 @@ def test_the_advice_of_unused_breaks_no_transit_call(tmp_path: Path) -> None:
         assert [vault_port.send(dave, *call)[0] for call in calls] == [200] * len(calls)
 
 
+@pytest.mark.long
 def test_the_advice_of_unused_keeps_what_a_change_checked_without_a_record(tmp_path: Path) -> None:
     with vault_port.running(tmp_path) as port:
         me = Workstation(tmp_path, port.endpoint)
@@ -284,6 +296,7 @@ def follow_unused(me: Workstation, since: str, options: str = "") -> None:
 
 
 @pytest.mark.parametrize("permission", ["--key own", "--secret shop/* --write --future"])
+@pytest.mark.long
 def test_the_advice_of_unused_keeps_the_key_of_an_empty_secret_s_replica(me: Workstation, permission: str) -> None:
     me.run(f"key create --alias own --region {AWAY}")
     me.run("allow dave --secret shop/* --write --future")
@@ -299,6 +312,7 @@ def test_the_advice_of_unused_keeps_the_key_of_an_empty_secret_s_replica(me: Wor
 
 
 @pytest.mark.parametrize("malformed", ["/shop/other/", "/shop/a b", "/shop/a//b"])
+@pytest.mark.long
 def test_the_advice_of_unused_breaks_no_batch_with_a_malformed_name(me: Workstation, malformed: str) -> None:
     me.client("ssm").put_parameter(Name="/shop/db", Value="a", Type="String")
     me.run("allow dave --parameter /shop/*")
@@ -335,6 +349,7 @@ def test_removing_a_user_lists_what_it_made_for_others(me: Workstation) -> None:
     assert b"shows no credential, grant or resource policy" in me.run("user remove application --yes")
 
 
+@pytest.mark.long
 def test_explain_takes_a_name_on_the_server_too(tmp_path: Path) -> None:
     with dev_server.running(tmp_path) as endpoint:
         me, other = Workstation(tmp_path, endpoint), Workstation(tmp_path, endpoint)
@@ -388,6 +403,7 @@ def test_explain_takes_the_name_of_a_user_or_role(me: Workstation) -> None:
 
 
 @pytest.mark.parametrize("region", ["us-east-1", AWAY])
+@pytest.mark.long
 def test_a_search_by_person_is_complete_if_they_called_in_only_one_region(me: Workstation, region: str) -> None:
     kms = me.client("kms")
     key = kms.create_key(MultiRegion=True)["KeyMetadata"]["KeyId"]
@@ -410,6 +426,7 @@ def test_the_report_does_not_call_verifying_all_uses_of_a_ca_s_key(me: Workstati
 
 
 @pytest.mark.parametrize("name", ["SecretARN", "PARAMETER_ARN"])
+@pytest.mark.long
 def test_a_direct_call_with_the_context_of_a_service_is_a_use_of_the_key(me: Workstation, name: str) -> None:
     me.run("key create --alias orders")
     give(me, allow("kms:Encrypt", Condition={"StringEquals": {f"kms:EncryptionContext:{name}": "a"}}))
@@ -481,6 +498,7 @@ def test_ones_own_access_does_not_reveal_whether_a_resource_exists(me: Workstati
 
 
 @pytest.mark.parametrize("kind", ["key", "secret"])
+@pytest.mark.long
 def test_an_owner_s_list_of_uses_names_replicas_or_says_that_it_omits_them(me: Workstation, kind: str) -> None:
     replica, request = replicated(me, kind), {"Resource": {"Type": kind, "Name": "orders"}}
     me.run(f"allow dave --{kind} orders --share")
@@ -527,6 +545,7 @@ def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
     assert ("--secret other" in printed, "--secret 'shop/" in printed) == (True, False), printed
 
 
+@pytest.mark.long
 def test_unused_names_what_it_spares_for_an_owner_until_the_share_ends(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -577,6 +596,7 @@ def test_unused_names_every_permission_that_it_has_not_shown_to_be_needed(me: Wo
 
 @pytest.mark.parametrize("holder", ["dave", "team"])
 @pytest.mark.parametrize(("kind", "other", "root"), [("secret", "parameter", ""), ("parameter", "secret", "/")])
+@pytest.mark.long
 def test_unused_keeps_a_prefix_whose_names_were_listed(
     me: Workstation, holder: str, kind: str, other: str, root: str
 ) -> None:
@@ -601,10 +621,19 @@ def test_unused_keeps_a_prefix_whose_names_were_listed(
     assert left == {(kind, "write"), (kind, "read")}
 
 
-@pytest.mark.parametrize("holder", ["dave", "team"])
-@pytest.mark.parametrize(("kind", "other", "root"), [("secret", "parameter", ""), ("parameter", "secret", "/")])
+@pytest.mark.parametrize("holder", ["dave", pytest.param("team", marks=pytest.mark.long)])
 @pytest.mark.parametrize(
-    ("start", "kept"), [("", {"a/db", "b/*", "c/db"}), ("a/", {"a/db"}), ("b/empty/", {"b/*"}), ("d/", set())]
+    ("kind", "other", "root"),
+    [("secret", "parameter", ""), pytest.param("parameter", "secret", "/", marks=pytest.mark.long)],
+)
+@pytest.mark.parametrize(
+    ("start", "kept"),
+    [
+        pytest.param("", {"a/db", "b/*", "c/db"}, marks=pytest.mark.long),
+        ("a/", {"a/db"}),
+        ("b/empty/", {"b/*"}),
+        pytest.param("d/", set(), marks=pytest.mark.long),
+    ],
 )
 def test_unused_keeps_exactly_the_permissions_on_which_a_listing_depends(
     me: Workstation, holder: str, kind: str, other: str, root: str, start: str, kept: set[str]
@@ -639,6 +668,7 @@ def test_own_access_has_only_the_names_that_are_asked_for(me: Workstation) -> No
         assert sorted(row["Name"] for row in call_as_dave(me, "DescribeOwnAccess", request)["Permissions"]) == expected
 
 
+@pytest.mark.long
 def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation) -> None:
     for command in ("group add team", "group join team dave", "user add erin --group team"):
         me.run(command)
@@ -675,6 +705,7 @@ def test_a_folder_s_access_has_a_written_wildcard_on_future_names(me: Workstatio
     assert [row["Name"] for row in rows(me, "--secret shop/*")] == ["shop/*/prod/*"]
 
 
+@pytest.mark.long
 def test_removing_a_user_searches_a_region_without_keys_or_permissions(me: Workstation) -> None:
     me.client("ssm", AWAY).put_parameter(Name="host", Value="a", Type="String")
     give(me, allow("ssm:*", "s3:*"))
@@ -744,6 +775,7 @@ def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_repla
 
 
 @pytest.mark.parametrize("actions", [["*"], ["secretsmanager:DescribeSecret", "secretsmanager:GetSecretValue"]])
+@pytest.mark.long
 def test_unused_lists_a_written_statement_that_no_command_can_narrow(me: Workstation, actions: list[str]) -> None:
     me.run("secret put shop/db", b"a")
     give(me, allow(*actions))

@@ -77,12 +77,12 @@ def test_an_event_tells_what_was_done(created, key, account):
 
 @pytest.mark.parametrize("attribute, value, expected", [
     ("EventName", "Encrypt", {"Encrypt"}),
-    ("EventName", "Decrypt", set()),
-    ("EventSource", "sts.amazonaws.com", set()),
-    ("ReadOnly", "false", {"CreateKey"}),
-    ("Username", "nobody", set()),
-    ("ResourceType", "AWS::S3::Bucket", set()),
-    ("AccessKeyId", "AKIAIOSFODNN7EXAMPLE", set()),
+    pytest.param("EventName", "Decrypt", set(), marks=pytest.mark.long),
+    pytest.param("EventSource", "sts.amazonaws.com", set(), marks=pytest.mark.long),
+    pytest.param("ReadOnly", "false", {"CreateKey"}, marks=pytest.mark.long),
+    pytest.param("Username", "nobody", set(), marks=pytest.mark.long),
+    pytest.param("ResourceType", "AWS::S3::Bucket", set(), marks=pytest.mark.long),
+    pytest.param("AccessKeyId", "AKIAIOSFODNN7EXAMPLE", set(), marks=pytest.mark.long),
 ])
 def test_attributes_select(root, created, attribute, value, expected):
     assert {event["EventName"] for event in look_up(root, attribute, value)} == expected
@@ -98,6 +98,7 @@ def test_every_attribute_finds_the_event_it_is_of(root, created, attribute):
     assert created["EventId"] in [event["EventId"] for event in look_up(root, attribute, value)]
 
 
+@pytest.mark.long
 def test_pages_show_every_event_once_and_the_newest_first(root, created):
     whole = look_up(root, "EventName", "Encrypt")
     ids = [event["EventId"] for event in whole]
@@ -119,6 +120,7 @@ def test_pages_show_every_event_once_and_the_newest_first(root, created):
     assert pages == ids
 
 
+@pytest.mark.long
 def test_a_time_range_limits_what_is_shown(root, created):
     later = ["--start-time", str(int(time.time()) + 3600)]
     assert look_up(root, "EventName", "Encrypt", *later) == []

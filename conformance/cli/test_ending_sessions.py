@@ -86,12 +86,12 @@ def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
     ("command", "expected"),
     [
         ("user rotate-key dave --now --force", "----"),
-        ("user end-sessions dave", "----"),
-        ("user remove dave --yes", "----"),
+        pytest.param("user end-sessions dave", "----", marks=pytest.mark.long),
+        pytest.param("user remove dave --yes", "----", marks=pytest.mark.long),
         ("group leave shop dave", "++--"),
-        ("group remove shop --yes", "++--"),
+        pytest.param("group remove shop --yes", "++--", marks=pytest.mark.long),
         ("role end-sessions first", "++--"),
-        ("role remove first --yes", "++--"),
+        pytest.param("role remove first --yes", "++--", marks=pytest.mark.long),
     ],
 )
 def test_a_command_ends_the_sessions_of_its_source(team: Team, command: str, expected: str) -> None:

@@ -280,6 +280,7 @@ def test_a_wrong_variable_is_named(site: Site, variable: str, value: str, part: 
     assert "strongroom dev" not in printed
 
 
+@pytest.mark.long
 def test_a_wrong_clock_is_not_blamed_on_the_credentials(site: Site, machine: Machine) -> None:
     clock = MovedClock(machine.folder)
     machine.program, machine.variables = clock.program, site.machine.variables
@@ -376,6 +377,7 @@ def test_a_user_learns_who_owns_the_obstacle(initialized: Machine) -> None:
 
 @needs_root
 @pytest.mark.parametrize("owned_by_root", [".", "lock", "store.db", "hsm.seal"])
+@pytest.mark.long
 def test_the_printed_chown_repairs_what_root_has_left(initialized: Machine, owned_by_root: str) -> None:
     subprocess.run(["chown", "-R", "nobody", initialized.folder / "data"], check=True)
     os.chown(initialized.folder / "data" / owned_by_root, 0, 0)
@@ -387,6 +389,7 @@ def test_the_printed_chown_repairs_what_root_has_left(initialized: Machine, owne
 
 @needs_root
 @pytest.mark.parametrize("command", [f"init {SHARES}", "restore backup"])
+@pytest.mark.long
 def test_root_is_warned_in_the_folder_of_another_user(site: Site, machine: Machine, command: str) -> None:
     shutil.copy(site.machine.folder / "backup", machine.folder)
     os.chown(machine.folder, NOBODY, NOBODY)

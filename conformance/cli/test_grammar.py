@@ -17,6 +17,7 @@ def listed(me: Workstation, command: str = "") -> set[str]:
     return set(re.findall(r"^  ([a-z][\w-]*)  ", me.run(f"{command} --help").decode(), re.MULTILINE))
 
 
+@pytest.mark.long
 def test_synonyms_work_but_are_not_listed(me: Workstation) -> None:
     me.run("key add --alias files")
     assert me.json("key show files") == me.json("key describe files")
@@ -54,6 +55,7 @@ def test_create_never_overwrites_and_every_removal_takes_yes(me: Workstation) ->
         assert "cannot reach a server" in me.refused(f"{command} --data absent"), command
 
 
+@pytest.mark.long
 def test_the_client_advises_only_commands_that_it_has(me: Workstation) -> None:
     me.program = str(CLIENT)
     no_key = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}

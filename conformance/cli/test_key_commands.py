@@ -184,7 +184,11 @@ def test_secret_keys_are_imported(me: Workstation) -> None:
 
 @pytest.mark.parametrize(
     "generate",
-    ["genrsa -traditional 2048", "ecparam -genkey -name secp521r1", "genpkey -algorithm ed25519 -outform DER"],
+    [
+        pytest.param("genrsa -traditional 2048", marks=pytest.mark.long),
+        "ecparam -genkey -name secp521r1",
+        pytest.param("genpkey -algorithm ed25519 -outform DER", marks=pytest.mark.long),
+    ],
 )
 def test_private_keys_are_imported(me: Workstation, generate: str) -> None:
     me.write("private", openssl(me, generate))
@@ -206,12 +210,18 @@ def sign(me: Workstation, spec: str, content: bytes, options: str = "") -> bytes
 @pytest.mark.parametrize(
     ("spec", "length", "options", "check"),
     [
-        ("RSA_2048", len(CONTENT), "", f"{DGST} -sha256"),
+        pytest.param("RSA_2048", len(CONTENT), "", f"{DGST} -sha256", marks=pytest.mark.long),
         ("RSA_2048", 1, "--algorithm rsassa-pss-sha-512", f"{DGST} -sha512 -sigopt rsa_padding_mode:pss"),
         ("ECC_NIST_P256", 0, "", f"{DGST} -sha256"),
-        ("ECC_NIST_P384", 4097, "", f"{DGST} -sha384"),
+        pytest.param("ECC_NIST_P384", 4097, "", f"{DGST} -sha384", marks=pytest.mark.long),
         ("ECC_NIST_EDWARDS25519", 4096, "", f"{PKEYUTL} -in"),
-        ("SM2", len(CONTENT), "", f"{PKEYUTL} -digest sm3 -pkeyopt distid:1234567812345678 -in"),
+        pytest.param(
+            "SM2",
+            len(CONTENT),
+            "",
+            f"{PKEYUTL} -digest sm3 -pkeyopt distid:1234567812345678 -in",
+            marks=pytest.mark.long,
+        ),
     ],
 )
 def test_openssl_verifies_signatures(me: Workstation, spec: str, length: int, options: str, check: str) -> None:
@@ -314,10 +324,13 @@ def test_a_replica_opens_the_files_of_a_disabled_key(me: Workstation) -> None:
     ("spec", "length", "options"),
     [
         ("RSA_2048", 5000, ""),
-        ("RSA_2048", 5000, "--algorithm RSASSA_PSS_SHA_384"),
+        pytest.param("RSA_2048", 5000, "--algorithm RSASSA_PSS_SHA_384", marks=pytest.mark.long),
         ("ECC_NIST_EDWARDS25519", 100, ""),
-        *[(f"ECC_NIST_{curve}", 5000, "") for curve in ["P256", "P384", "P521", "EDWARDS25519"]],
-        *[(spec, 5000, "") for spec in ["ECC_SECG_P256K1", "ML_DSA_44", "SM2"]],
+        *[
+            pytest.param(f"ECC_NIST_{curve}", 5000, "", marks=pytest.mark.long)
+            for curve in ["P256", "P384", "P521", "EDWARDS25519"]
+        ],
+        *[pytest.param(spec, 5000, "", marks=pytest.mark.long) for spec in ["ECC_SECG_P256K1", "ML_DSA_44", "SM2"]],
     ],
 )
 def test_a_public_key_verifies_without_a_server(me: Workstation, spec: str, length: int, options: str) -> None:

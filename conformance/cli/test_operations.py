@@ -27,11 +27,11 @@ OF_KEY_STORES = {
 }
 
 
-def scenario(*commands):
+def scenario(*commands, marks=()):
     """Says which commands the scenario has succeed."""
 
     def register(run):
-        SCENARIOS.append(pytest.param(run, set(commands), id=run.__name__))
+        SCENARIOS.append(pytest.param(run, set(commands), id=run.__name__, marks=marks))
         return run
 
     return register
@@ -56,6 +56,7 @@ def opened(sealed, *arguments):
 @scenario(
     "create-key", "describe-key", "list-keys", "update-key-description", "disable-key", "enable-key",
     "schedule-key-deletion", "cancel-key-deletion", "get-key-last-usage",
+    marks=pytest.mark.long,
 )
 def life_of_a_key(_folder):
     key = ["--key-id", create_key("--description", "first")]
@@ -73,7 +74,7 @@ def life_of_a_key(_folder):
     assert describe(key[1])["KeyState"] == "Disabled"
 
 
-@scenario("create-alias", "list-aliases", "update-alias", "delete-alias")
+@scenario("create-alias", "list-aliases", "update-alias", "delete-alias", marks=pytest.mark.long)
 def aliases(_folder):
     keys = [create_key(), create_key()]
     kms("create-alias", "--alias-name", "alias/operations", "--target-key-id", keys[0])
@@ -85,7 +86,7 @@ def aliases(_folder):
     fails("NotFoundException", "kms", "describe-key", "--key-id", "alias/operations")
 
 
-@scenario("tag-resource", "list-resource-tags", "untag-resource")
+@scenario("tag-resource", "list-resource-tags", "untag-resource", marks=pytest.mark.long)
 def tags(_folder):
     key = ["--key-id", create_key()]
     kms("tag-resource", *key, "--tags", "TagKey=a,TagValue=1", "TagKey=b,TagValue=2")
@@ -93,7 +94,7 @@ def tags(_folder):
     assert kms("list-resource-tags", *key)["Tags"] == [{"TagKey": "b", "TagValue": "2"}]
 
 
-@scenario("put-key-policy", "get-key-policy", "list-key-policies")
+@scenario("put-key-policy", "get-key-policy", "list-key-policies", marks=pytest.mark.long)
 def policies(_folder):
     key = ["--key-id", create_key()]
     policy = json.loads(kms("get-key-policy", *key)["Policy"])
@@ -179,7 +180,7 @@ def macs(folder):
     fails("KMSInvalidMacException", "kms", "verify-mac", *said, "--mac", folder.put("mac", bytes(48)))
 
 
-@scenario("derive-shared-secret", "encapsulate", "decapsulate")
+@scenario("derive-shared-secret", "encapsulate", "decapsulate", marks=pytest.mark.long)
 def shared_secrets(folder):
     keys = [create_key("--key-spec", "ECC_NIST_P384", "--key-usage", "KEY_AGREEMENT") for _ in range(2)]
     publics = [folder.put(f"public{i}", kms("get-public-key", "--key-id", keys[i])["PublicKey"]) for i in range(2)]

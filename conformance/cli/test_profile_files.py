@@ -5,6 +5,7 @@ from pathlib import Path
 
 import botocore.configloader
 import botocore.session
+import pytest
 from botocore.exceptions import ConfigParseError
 from workstation import Workstation
 
@@ -47,6 +48,7 @@ def servers_in_botocore(config: Path, credentials: Path) -> dict[str, list[list[
     return found
 
 
+@pytest.mark.long
 def test_generated_files_give_the_same_profiles_as_in_botocore(tmp_path: Path) -> None:
     me, compared = Workstation(tmp_path), 0
     for seed in range(FILES):

@@ -95,6 +95,7 @@ def test_run_passes_on_no_other_server(me: Workstation, development: Workstation
     assert me.attempt("run --profile staging -s a -- printenv AWS_ENDPOINT_URL") == (1, b"", "")
 
 
+@pytest.mark.long
 def test_questions_and_destructive_results_name_the_server(me: Workstation) -> None:
     for command in ["key create --alias k", "secret put s", "parameter put /p", "user add dave", "group add shop"]:
         me.run(command, b"value")
@@ -150,6 +151,7 @@ def test_a_credential_process_gets_no_input_and_its_output_is_never_shown(
         assert "hunter2" not in refusal
 
 
+@pytest.mark.long
 def test_commands_that_print_data_print_json(me: Workstation) -> None:
     me.environment |= BARE
     account = me.json("account create")["Account"]

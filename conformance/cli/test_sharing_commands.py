@@ -61,7 +61,12 @@ def test_a_lead_shares_reviews_and_revokes(me: Workstation) -> None:
 
 
 @pytest.mark.parametrize(
-    "command", ["revoke leads --secret billing/* --share", "group leave leads lead", "user remove lead --yes"]
+    "command",
+    [
+        "revoke leads --secret billing/* --share",
+        pytest.param("group leave leads lead", marks=pytest.mark.long),
+        pytest.param("user remove lead --yes", marks=pytest.mark.long),
+    ],
 )
 def test_an_ownership_ends_only_with_a_choice_about_its_shares(me: Workstation, command: str) -> None:
     for step in ("group add leads", "group join leads lead", "allow leads --secret billing/* --read --share"):
@@ -236,6 +241,7 @@ def test_access_names_a_share_with_a_group_that_has_no_members(me: Workstation) 
     assert notes == ["Whoever joins group/later gets secret billing/db (read)."]
 
 
+@pytest.mark.long
 def test_lists_fall_back_to_ones_own_names(me: Workstation) -> None:
     for name in ("orders", "payroll"):
         me.run(f"key create --alias {name}")

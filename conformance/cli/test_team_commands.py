@@ -104,6 +104,7 @@ def test_an_alias_is_not_confused_with_a_similar_one(me: Workstation) -> None:
     assert (status, "formerly" in notes) == (0, False), notes
 
 
+@pytest.mark.long
 def test_revoke_names_a_former_key_after_the_log_is_pruned(tmp_path: Path) -> None:
     with NewServer() as server:
         shares, process = shares_in(server.setup(*SHARES)), server.start()
@@ -238,6 +239,7 @@ def test_unused_keeps_what_a_write_needs_in_the_region_of_a_replica(me: Workstat
 
 
 @pytest.mark.parametrize("call", ["password", "batch", "authority"])
+@pytest.mark.long
 def test_unused_keeps_what_a_call_needs_without_naming_it(me: Workstation, call: str) -> None:
     me.run("key create --alias ca --spec ECC_NIST_P256 --usage SIGN_VERIFY")
     me.run("allow dave --secret shop/db-admin --key ca --sign")
@@ -302,6 +304,7 @@ def test_removal_warns_of_a_key_that_only_the_user_administers(me: Workstation) 
     assert re.findall(r"policy of (\S+), which you cannot change", me.refused("user remove dave")) == [key]
 
 
+@pytest.mark.long
 def test_removal_lists_reads_after_the_clock_was_set_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = MovedClock(tmp_path)
     monkeypatch.setenv("STRONGROOM", clock.program)
@@ -447,6 +450,7 @@ def test_access_names_unknown_actions_that_another_client_has_saved(me: Workstat
         assert re.fullmatch(rf"In {place}: .* did you mean secretsmanager:GetSecretValue\?", note)
 
 
+@pytest.mark.long
 def test_the_guide(me: Workstation) -> None:
     me.run("user remove dave --yes")
     (me.folder / "dave.env").unlink()

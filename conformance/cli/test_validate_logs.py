@@ -230,15 +230,24 @@ def exchange(delivered, objects):
 
 @pytest.mark.parametrize("change, said", [
     (with_log(without_event), "hash value doesn't match"),
-    (with_log(lambda body: body[:30]), "invalid format|hash value doesn't match"),
-    (remove("CloudTrail"), "not found"),
+    pytest.param(with_log(lambda body: body[:30]), "invalid format|hash value doesn't match", marks=pytest.mark.long),
+    pytest.param(remove("CloudTrail"), "not found", marks=pytest.mark.long),
     (with_digest(lambda digest: digest["logFiles"].clear()), "signature verification failed"),
-    (with_digest(lambda digest: digest.update(previousDigestSignature="00")), "signature verification failed"),
-    (with_digest(lambda digest: digest.update(digestS3Object="elsewhere")), "has been moved"),
-    (with_digest(lambda digest: digest.update(digestPublicKeyFingerprint="00" * 16)), "public key not found"),
+    pytest.param(
+        with_digest(lambda digest: digest.update(previousDigestSignature="00")),
+        "signature verification failed", marks=pytest.mark.long,
+    ),
+    pytest.param(
+        with_digest(lambda digest: digest.update(digestS3Object="elsewhere")),
+        "has been moved", marks=pytest.mark.long,
+    ),
+    pytest.param(
+        with_digest(lambda digest: digest.update(digestPublicKeyFingerprint="00" * 16)),
+        "public key not found", marks=pytest.mark.long,
+    ),
     (remove("CloudTrail-Digest"), "not found"),
-    (without_signature, "signature verification failed"),
-    (exchange, "has been moved"),
+    pytest.param(without_signature, "signature verification failed", marks=pytest.mark.long),
+    pytest.param(exchange, "has been moved", marks=pytest.mark.long),
 ])
 def test_what_was_changed_is_invalid_to_both(delivered, change, said):
     with delivered.changed() as objects:

@@ -25,8 +25,9 @@ from authorities import Authority, events
 from botocore.exceptions import ClientError
 from clients import refused
 from cluster import Operator, until
-from nodes import Client, Credentials, credentials_in
 from production import Production, open_server
+
+from nodes import Client, Credentials, credentials_in
 
 Json = dict[str, Any]
 Done = subprocess.CompletedProcess[str]
@@ -291,6 +292,7 @@ def test_an_explicit_deny_is_removed_in_any_state(account: Account, state: str) 
         kms.cancel_key_deletion(KeyId=key)
 
 
+@pytest.mark.long
 def test_related_keys_are_recovered_one_by_one(account: Account) -> None:
     home, abroad = account.client("kms"), account.client("kms", region="eu-west-1")
     primary = new_key(home, MultiRegion=True)
@@ -326,6 +328,7 @@ def test_the_largest_policies_are_recorded_completely(account: Account) -> None:
     assert list(map(json.loads, recorded)) == list(map(json.loads, documents))
 
 
+@pytest.mark.long
 def test_policies_and_reasons_stay_text(account: Account) -> None:
     kms, reason = account.client("kms"), 'a "b"\n\x1b[2J\u202e ü'
     document = policy(DENY_ALL | {"Sid": "\x9b2J"})
@@ -352,6 +355,7 @@ def lock_secret(account: Account, secret: str, *, delete: bool = False) -> str:
     return document
 
 
+@pytest.mark.long
 def test_a_secret_is_recovered_with_its_replicas(account: Account) -> None:
     home, abroad = account.client("secretsmanager"), account.client("secretsmanager", region="eu-west-1")
     arn = home.create_secret(Name="db", SecretString="value", AddReplicaRegions=[{"Region": "eu-west-1"}])["ARN"]
@@ -423,6 +427,7 @@ def test_the_root_repairs_a_trust_policy_itself(account: Account) -> None:
     iam.update_assume_role_policy(RoleName="admin", PolicyDocument=policy(denial | {"Action": "sts:TagSession"}))
 
 
+@pytest.mark.long
 def test_refusals_name_the_remedy_before_a_secret_is_read(account: Account) -> None:
     place = f"us-east-1:{account.id}"
     managed = account.client("kms").describe_key(KeyId="alias/aws/s3")["KeyMetadata"]["Arn"]
@@ -446,6 +451,7 @@ def test_refusals_name_the_remedy_before_a_secret_is_read(account: Account) -> N
         assert "1 to 512 bytes" in account.recover("reset-root", account.id, reason=reason, status=2).stderr
 
 
+@pytest.mark.long
 def test_a_passphrase_is_read_from_standard_input_and_a_sealed_server_refuses(tmp_path: pathlib.Path) -> None:
     server = Operator(tmp_path)
     server.start()
@@ -459,6 +465,7 @@ def test_a_passphrase_is_read_from_standard_input_and_a_sealed_server_refuses(tm
         server.stop()
 
 
+@pytest.mark.long
 def test_a_development_server_recovers_with_its_key_file_and_delivers_the_events(tmp_path: pathlib.Path) -> None:
     account = "111122223333"
     with trails.server(tmp_path) as endpoint:
@@ -492,6 +499,7 @@ def test_a_development_server_recovers_with_its_key_file_and_delivers_the_events
                 urllib.request.urlopen(url)
 
 
+@pytest.mark.long
 def test_a_key_in_a_disconnected_key_store_is_recovered(tmp_path: pathlib.Path) -> None:
     with contextlib.contextmanager(key_store_server.running)(tmp_path) as server:
         store = server.external_store()

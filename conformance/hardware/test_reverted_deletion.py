@@ -6,15 +6,16 @@ import pathlib
 import pytest
 from journal_site import Site, assert_decrypts, encrypt, wait, wait_for_copy
 from moved_clock import MovedClock
-from nodes import ACCOUNT
 from slot_tokens import PIN, SoftToken
 from snapshots import key_state, remedy, revert, take_snapshot
 from tokens import token_store, token_table
 
+from nodes import ACCOUNT
+
 DAY = 86400
 
 
-@pytest.mark.parametrize("is_target_down", [False, True])
+@pytest.mark.parametrize("is_target_down", [pytest.param(False, marks=pytest.mark.long), True])
 def test_a_reverted_server_keeps_a_token_key_whose_deletion_was_cancelled(
     folder: pathlib.Path, soft_token: SoftToken, monkeypatch: pytest.MonkeyPatch, is_target_down: bool
 ) -> None:

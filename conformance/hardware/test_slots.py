@@ -32,12 +32,16 @@ def test_a_removal_that_is_killed_at_any_step_happens_completely_or_not_at_all(s
     interrupt_each_step([server], "only", "remove")
 
 
-@pytest.mark.parametrize(("name", "source"), [("80dc7dd-server", "backup"), ("services/15d55315-server", "folder")])
+@pytest.mark.parametrize(
+    ("name", "source"),
+    [pytest.param("80dc7dd-server", "backup", marks=pytest.mark.long), ("services/15d55315-server", "folder")],
+)
 def test_released_data_opens_unchanged_and_can_change_its_secret(folder: pathlib.Path, name: str, source: str) -> None:
     with blank_server(folder) as server:
         check_release(server, name, source)
 
 
+@pytest.mark.long
 def test_a_second_implementation_opens_every_slot(server: Server) -> None:
     server.add("shares", "--shares", "5", "--threshold", "3")
     server.add("passphrase", "--passphrase", secret="p\N{LATIN SMALL LETTER A WITH DIAERESIS}ssphrase of a test")
@@ -56,6 +60,7 @@ def test_a_second_implementation_opens_every_slot(server: Server) -> None:
     assert not seal.open(seal.key_of("shares", server.parts("shares")[:2]))
 
 
+@pytest.mark.long
 def test_an_old_seal_and_its_secret_open_no_later_domain_key(own_server: Server) -> None:
     server = own_server
     server.add("new", *SHARES)
@@ -98,6 +103,7 @@ def test_a_seal_from_before_a_removal_is_noticed(server: Server, folder: pathlib
         shutil.copy(folder / "current", server.seal_path)
 
 
+@pytest.mark.long
 def test_a_new_hsm_refuses_a_removed_secret_until_the_configuration_is_edited(server: Server) -> None:
     server.add("old", *SHARES)
     server.configure(file="old")
@@ -127,6 +133,7 @@ def test_the_slot_of_auto_unseal_stays_until_another_source_works(server: Server
     assert server.restart() == "initial"
 
 
+@pytest.mark.long
 def test_the_last_tested_passphrase_or_shares_cannot_be_removed(server: Server, tpm: Swtpm) -> None:
     assert MUST_REMAIN in server.remove("initial", status=1)
     server.configure(tpm=tpm)
@@ -144,6 +151,7 @@ def test_the_last_tested_passphrase_or_shares_cannot_be_removed(server: Server, 
     assert server.slots()["untested"]["tested"]
 
 
+@pytest.mark.long
 def test_the_admin_socket_cannot_invent_redirect_or_replay_a_change(server: Server, tpm: Swtpm) -> None:
     def removal(name: str) -> bytes:
         return b"\3" + sized(name.encode())
@@ -201,6 +209,7 @@ def test_changes_and_refusals_are_audited_without_secrets(server: Server) -> Non
         assert not any(form in read_plain(path) for path in written for form in (share, share.hex().encode()))
 
 
+@pytest.mark.long
 def test_invalid_requests_name_their_cause_and_change_nothing(server: Server) -> None:
     server.keep("one", server.file("initial").read_text().split()[0])
     server.keep("mistyped", server.file("initial").read_text()[:-10])
@@ -227,6 +236,7 @@ def test_invalid_requests_name_their_cause_and_change_nothing(server: Server) ->
     assert server.seal_path.read_bytes() == before
 
 
+@pytest.mark.long
 def test_a_sealed_server_lists_its_slots_but_changes_none(server: Server) -> None:
     server.add("second", *SHARES)
     server.node.command("seal")

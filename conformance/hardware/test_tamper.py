@@ -68,6 +68,7 @@ def test_a_hold_outlasts_restarts_and_too_few_shares(own_server: Server) -> None
     assert len(audited(server.node, "BeginSealHold")) == 1
 
 
+@pytest.mark.long
 def test_an_alarm_that_a_slot_survives_is_a_failure(own_server: Server, tpm: Swtpm) -> None:
     server, node = own_server, own_server.node
     server.configure(tpm=tpm)
@@ -144,6 +145,7 @@ def test_zeroize_erases_a_stopped_server_after_a_confirmation(own_server: Server
         assert "was erased by `strongroom zeroize`" in node.command(command, status=1)
 
 
+@pytest.mark.long
 def test_the_configuration_check_reads_the_sensors(folder: pathlib.Path) -> None:
     with blank_server(folder) as server:
         node = server.node

@@ -5,17 +5,18 @@ import json
 import subprocess
 
 import dev_server
-import openssl
 import pytest
 from clients import refused
 from cluster import until
-from key_stores import Store, kms_reads
-from nodes import ACCOUNT
 from pages import Shell, block
 from slot_tokens import KNOWN_KEY, PIN, token_program
 from slots import Server
 from tokens import CLUSTER, FaultyToken, adopt_pair, offers, saying, signing_key, token_store
 from watched import DevServer
+
+import openssl
+from key_stores import Store, kms_reads
+from nodes import ACCOUNT
 
 NOT_FOUND, UNSUITABLE = "XksKeyNotFoundException", "XksKeyInvalidConfigurationException"
 RESERVED = "already belongs to an unseal slot, a KMS key or another offer"
@@ -68,6 +69,7 @@ def test_adopted_keys_keep_working_when_others_get_their_names(faulty: FaultyTok
         call()
 
 
+@pytest.mark.long
 def test_the_migration_guide_adopts_a_key(
     faulty: FaultyToken, dev: DevServer, faulty_store: Store, tmp_path_factory: pytest.TempPathFactory
 ) -> None:

@@ -9,20 +9,21 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import authorities
-import openssl
 import pytest
 from authorities import Authority, pem
 from botocore.exceptions import ClientError
 from clients import fresh_account, refused
 from cluster import until
 from enclave import Enclave
-from hsm import Hsm
 from key_store_server import KeyStoreServer
-from key_stores import Json, Read, Store, check_revocation, kms_reads, object_calls, secret_read
 from pages import free_ports
 from production import Production
 from slot_tokens import PIN, TokenService
 from tokens import CLUSTER, FaultyToken, saying, signing, signing_key, token_store, token_table
+
+import openssl
+from hsm import Hsm
+from key_stores import Json, Read, Store, check_revocation, kms_reads, object_calls, secret_read
 
 # The cluster ID whose socket is in the folder `second`, where tests start programs of their own.
 SECOND = "cluster-secondtoken"
@@ -122,9 +123,9 @@ def test_concurrent_callers_get_their_own_replies(store: Store) -> None:
     [
         ("RSA_2048", RSA_ALGORITHMS),
         ("ECC_NIST_P256", ["ECDSA_SHA_256"]),
-        ("ECC_NIST_P384", ["ECDSA_SHA_384"]),
-        ("ECC_NIST_P521", ["ECDSA_SHA_512"]),
-        ("ECC_SECG_P256K1", ["ECDSA_SHA_256"]),
+        pytest.param("ECC_NIST_P384", ["ECDSA_SHA_384"], marks=pytest.mark.long),
+        pytest.param("ECC_NIST_P521", ["ECDSA_SHA_512"], marks=pytest.mark.long),
+        pytest.param("ECC_SECG_P256K1", ["ECDSA_SHA_256"], marks=pytest.mark.long),
     ],
 )
 def test_openssl_verifies_signatures(store: Store, spec: str, algorithms: list[str]) -> None:
@@ -161,6 +162,7 @@ def test_a_signing_key_follows_its_state_and_its_store(token: FaultyToken, store
     kms.sign(**request)
 
 
+@pytest.mark.long
 def test_a_certificate_authority_signs_in_the_token(site: Site, token: FaultyToken, store: Store) -> None:
     key = signing_key(store, "ECC_NIST_P384")
     root = Authority.root(site.connect("acm-pca"), key="EC_secp384r1", Tags=[{"Key": "strongroom:key", "Value": key}])
@@ -250,6 +252,7 @@ def test_s3_and_secrets_lose_access_with_the_store_and_survive_a_restart(site: S
         call()
 
 
+@pytest.mark.long
 def test_requests_that_a_token_cannot_serve_are_refused(site: Site, token: FaultyToken, store: Store) -> None:
     kms, settings = store.kms, {"CustomKeyStoreName": "another", "CloudHsmClusterId": CLUSTER}
     create = kms.create_custom_key_store
@@ -269,6 +272,7 @@ def test_requests_that_a_token_cannot_serve_are_refused(site: Site, token: Fault
         signing(store)()
 
 
+@pytest.mark.long
 def test_a_password_and_a_trust_anchor_are_accepted_and_not_used(site: Site, token: FaultyToken) -> None:
     kms = site.connect("kms", fresh_account())
     members = {"KeyStorePassword": "not the PIN", "TrustAnchorCertificate": "certificate"}
@@ -280,6 +284,7 @@ def test_a_password_and_a_trust_anchor_are_accepted_and_not_used(site: Site, tok
     assert described["TrustAnchorCertificate"] == "certificate"
 
 
+@pytest.mark.long
 def test_a_failed_connection_names_its_cause(site: Site, folder: pathlib.Path) -> None:
     with FaultyToken(folder / "token") as token:
         site.use_as_second(token.socket)
@@ -298,6 +303,7 @@ def test_a_failed_connection_names_its_cause(site: Site, folder: pathlib.Path) -
         store.connect()
 
 
+@pytest.mark.long
 def test_the_library_of_a_second_server_is_a_token(site: Site, folder: pathlib.Path) -> None:
     second = Hsm(folder)
     second.start()
@@ -315,6 +321,7 @@ def test_the_library_of_a_second_server_is_a_token(site: Site, folder: pathlib.P
         second.stop()
 
 
+@pytest.mark.long
 def test_invalid_tables_stop_the_server_from_starting(folder: pathlib.Path) -> None:
     server = Production(folder)
     base, table = (folder / "server.toml").read_text(), token_table("111122223333", "token.sock")

@@ -3,10 +3,11 @@
 import pytest
 from clients import refused
 from cluster import until
-from key_stores import Store, kms_reads
 from slot_tokens import PIN
 from slots import Server
 from tokens import FaultyToken, saying, signing, signing_key
+
+from key_stores import Store, kms_reads
 
 GENERAL_ERROR, FUNCTION_FAILED, DEVICE_ERROR, DEVICE_MEMORY, AEAD_DECRYPT_FAILED = 0x05, 0x06, 0x30, 0x31, 0x42
 KEY_FUNCTION_NOT_PERMITTED, SESSION_COUNT, TOKEN_RESOURCE_EXCEEDED, VENDOR_DEFINED = 0x68, 0xB1, 0x201, 0x80000123
@@ -42,6 +43,7 @@ def test_vague_answers_pause_logins_for_growing_times_across_restarts(faulty: Fa
     assert "rejected" not in faulty.log()
 
 
+@pytest.mark.long
 def test_kms_names_the_pause_and_an_operator_ends_it(faulty: FaultyToken, faulty_store: Store) -> None:
     request = {"KeyId": faulty_store.create_key(), "Plaintext": b"data"}
     faulty.script("C_Login", [FUNCTION_FAILED] * 2)
@@ -60,6 +62,7 @@ def test_kms_names_the_pause_and_an_operator_ends_it(faulty: FaultyToken, faulty
     assert faulty.logins() == logins
 
 
+@pytest.mark.long
 def test_the_operator_can_limit_the_pause(faulty: FaultyToken) -> None:
     faulty.check("--offers-only")
     faulty.script("C_Login", [FUNCTION_FAILED] * 3)
@@ -70,6 +73,7 @@ def test_the_operator_can_limit_the_pause(faulty: FaultyToken) -> None:
     faulty.check("--offers-only")
 
 
+@pytest.mark.long
 def test_an_earlier_typo_and_a_clock_step_only_delay_the_right_pin(faulty: FaultyToken) -> None:
     faulty.check("--offers-only")
     faulty.start("wrong")
@@ -83,6 +87,7 @@ def test_an_earlier_typo_and_a_clock_step_only_delay_the_right_pin(faulty: Fault
     faulty.check("--offers-only")
 
 
+@pytest.mark.long
 def test_a_wrong_context_costs_four_decryptions_and_no_login(faulty: FaultyToken, faulty_store: Store) -> None:
     blob = faulty_store.kms.encrypt(KeyId=faulty_store.create_key(), Plaintext=b"data")["CiphertextBlob"]
     request = {"CiphertextBlob": blob, "EncryptionContext": {"wrong": "context"}}

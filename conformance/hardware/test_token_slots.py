@@ -6,9 +6,10 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from hsm import Hsm
 from slot_tokens import KNOWN_KEY, LABEL, PIN, SoftToken, TokenService
 from slots import Server
+
+from hsm import Hsm
 
 
 @pytest.fixture
@@ -28,6 +29,7 @@ def test_a_generated_key_stays_in_the_token_and_unseals(server: Server, token: S
     assert server.restart() == "token"
 
 
+@pytest.mark.long
 def test_an_existing_rsa_key_is_used_with_oaep(server: Server, token: SoftToken) -> None:
     token.tool("--keypairgen --key-type rsa:2048 --usage-decrypt --usage-sign --label rsa")
     token.start(PIN)
@@ -36,6 +38,7 @@ def test_an_existing_rsa_key_is_used_with_oaep(server: Server, token: SoftToken)
     server.test("token")
 
 
+@pytest.mark.long
 def test_the_library_of_a_second_server_is_a_token(server: Server, folder: pathlib.Path) -> None:
     second = Hsm(folder)
     second.start()
@@ -65,6 +68,7 @@ def test_the_service_sees_neither_the_secret_nor_the_pin(server: Server, token: 
     assert not any(form in memory for form in (secret, secret.hex().encode(), PIN.encode()))
 
 
+@pytest.mark.long
 def test_a_missing_token_is_named_and_tried_again(server: Server, token: SoftToken) -> None:
     token.start(PIN)
     server.add("token", "--pkcs11", KNOWN_KEY)
@@ -92,6 +96,7 @@ def test_shares_open_a_backup_whose_token_has_lost_the_key(server: Server, token
     server.check_data()
 
 
+@pytest.mark.long
 def test_a_wrong_pin_file_costs_one_failed_login(server: Server, token: SoftToken) -> None:
     rejected = "the token rejected the PIN of strongroom-token, which will not try it again"
     token.start(PIN)
@@ -106,6 +111,7 @@ def test_a_wrong_pin_file_costs_one_failed_login(server: Server, token: SoftToke
     assert (server.unsealed_by(), token.failed_logins()) == ("token", 1)
 
 
+@pytest.mark.long
 def test_a_pin_slot_needs_a_person_and_a_wrong_pin_counts_once(server: Server, token: SoftToken) -> None:
     token.start(PIN)
     assert "has its own PIN" in server.add("token", "--pkcs11", KNOWN_KEY, "--ask-pin", secret=PIN, status=1)
@@ -120,6 +126,7 @@ def test_a_pin_slot_needs_a_person_and_a_wrong_pin_counts_once(server: Server, t
 
 
 @pytest.mark.parametrize("fault", ["hangs", "crashes"])
+@pytest.mark.long
 def test_a_module_that_hangs_or_crashes_fails_only_that_attempt(server: Server, token: SoftToken, fault: str) -> None:
     token.start(None)
     server.add("token", "--pkcs11", KNOWN_KEY, "--ask-pin", secret=PIN)
@@ -141,6 +148,7 @@ def test_a_module_that_hangs_or_crashes_fails_only_that_attempt(server: Server, 
     server.test("token")
 
 
+@pytest.mark.long
 def test_unsuitable_uris_and_keys_name_their_cause_and_add_no_slot(server: Server, token: SoftToken) -> None:
     for key in ("twin --id 01", "twin --id 02", "loose --extractable"):
         token.tool(f"--keygen --key-type AES:32 --sensitive --label {key}")

@@ -27,6 +27,7 @@ def test_restarts_need_no_operator_and_leave_nothing_in_the_tpm(server: Server, 
     assert tpm.handles() == []
 
 
+@pytest.mark.long
 def test_neither_the_bus_nor_the_service_sees_the_secret(server: Server, tpm: Swtpm) -> None:
     if os.geteuid() != 0:
         pytest.skip("only root can read the memory of the server")
@@ -45,6 +46,7 @@ def test_neither_the_bus_nor_the_service_sees_the_secret(server: Server, tpm: Sw
     assert bytes(tpm.socket) in memory
 
 
+@pytest.mark.long
 def test_an_extended_pcr_keeps_the_server_sealed_until_the_next_boot(server: Server, tpm: Swtpm) -> None:
     server.add("tpm", "--tpm", "--pcrs", "7")
     tpm.extend(8)
@@ -85,6 +87,7 @@ def test_hollow_protection_causes_warnings_until_their_remedies_are_applied(serv
     assert "warning" not in server.add("sound", "--tpm", "--pcrs", "4,7", "--ask-pin", secret="1234")
 
 
+@pytest.mark.long
 def test_an_absent_tpm_is_named_and_tried_again(server: Server, tpm: Swtpm) -> None:
     server.add("tpm", "--tpm")
     tpm.stop()
@@ -96,6 +99,7 @@ def test_an_absent_tpm_is_named_and_tried_again(server: Server, tpm: Swtpm) -> N
     assert server.unsealed_by() == "tpm"
 
 
+@pytest.mark.long
 def test_after_a_cleared_tpm_the_next_source_unseals(server: Server, tpm: Swtpm) -> None:
     server.add("tpm", "--tpm")
     tpm.run("tpm2_clear")
@@ -120,6 +124,7 @@ def test_shares_open_a_backup_on_a_machine_with_another_tpm(server: Server, fold
         assert server.restart() == "replacement"
 
 
+@pytest.mark.long
 def test_a_pin_slot_needs_a_person_and_a_wrong_pin_counts_once(server: Server, tpm: Swtpm) -> None:
     server.add("tpm", "--tpm", "--ask-pin", secret="the right PIN")
     server.restart_sealed("run `strongroom unseal")
@@ -134,6 +139,7 @@ def test_a_pin_slot_needs_a_person_and_a_wrong_pin_counts_once(server: Server, t
     assert b"the right PIN" not in tpm.traffic()
 
 
+@pytest.mark.long
 def test_invalid_requests_name_their_cause_and_add_no_slot(server: Server, tpm: Swtpm) -> None:
     assert "numbers from 0 to 23" in server.add("tpm", "--tpm", "--pcrs", "24", status=2)
     for pin, cause in [("", "the file is empty"), ("a PIN ", "without white space around it")]:

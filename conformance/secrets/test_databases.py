@@ -62,6 +62,7 @@ def test_a_single_user_rotates_while_clients_connect(site: Site, database: Datab
     assert not database.accepts(first)
 
 
+@pytest.mark.long
 def test_alternating_users_rotate_without_a_failed_login(site: Site, database: Database) -> None:
     arn = site.enroll(database)
     secrets = [site.read(arn)]
@@ -158,6 +159,7 @@ def test_a_rotation_finishes_with_the_corrected_fields(
 
 
 @pytest.mark.parametrize("step", ["setSecret", "testSecret"])
+@pytest.mark.long
 def test_a_change_during_a_rotation_is_kept_with_the_valid_password(site: Site, database: Database, step: str) -> None:
     arn = site.enroll(database)
     site.failure(database, SINGLE, arn, unreachable_at=step)
@@ -169,7 +171,7 @@ def test_a_change_during_a_rotation_is_kept_with_the_valid_password(site: Site, 
     assert database.accepts(site.read(arn))
 
 
-@pytest.mark.parametrize("step", ["testSecret", "finishSecret"])
+@pytest.mark.parametrize("step", [pytest.param("testSecret", marks=pytest.mark.long), "finishSecret"])
 def test_a_rotation_does_not_undo_a_reset_of_the_password(site: Site, database: Database, step: str) -> None:
     arn = site.enroll(database)
     site.failure(database, SINGLE, arn, unreachable_at=step)
@@ -199,7 +201,8 @@ def test_a_pending_version_written_by_hand_is_used_if_its_fields_work(
     assert postgresql.accepts(site.read(arn))
 
 
-@pytest.mark.parametrize(("method", "rotations"), [(SINGLE, 1), pytest.param(ALTERNATING, 2, marks=pytest.mark.long)])
+@pytest.mark.parametrize(("method", "rotations"), [(SINGLE, 1), (ALTERNATING, 2)])
+@pytest.mark.long
 def test_a_rotation_finishes_after_awscurrent_was_moved_back(
     site: Site, database: Database, method: str, rotations: int
 ) -> None:
@@ -250,6 +253,7 @@ def test_an_anonymous_mariadb_account_proves_no_name(site: Site, mariadb: Databa
             session.cursor().execute("DROP USER ''@'127.0.0.1'")
 
 
+@pytest.mark.long
 def test_an_expired_mariadb_password_rotates(site: Site, mariadb: Database) -> None:
     username = token()
     arn = site.enroll(mariadb, username)
@@ -320,6 +324,7 @@ def test_a_pending_version_cannot_name_another_user(site: Site, database: Databa
     assert database.accepts(other)
 
 
+@pytest.mark.long
 def test_postgresql_needs_no_superuser_and_the_original_owns_new_tables(site: Site, postgresql: Database) -> None:
     administrator = postgresql.create_user("creator", "creator")
     arn = site.enroll(postgresql, "owner", masterarn=site.store(administrator))
@@ -331,7 +336,7 @@ def test_postgresql_needs_no_superuser_and_the_original_owns_new_tables(site: Si
     assert postgresql.accepts(site.rotate(postgresql, SINGLE, arn))
 
 
-@pytest.mark.parametrize(("own", "other"), [("", "_clone"), ("_clone", "")])
+@pytest.mark.parametrize(("own", "other"), [("", "_clone"), pytest.param("_clone", "", marks=pytest.mark.long)])
 def test_a_similar_name_gives_no_access_to_another_user(site: Site, database: Database, own: str, other: str) -> None:
     name = token()
     unrelated = database.create_user(name + other, "untouched")
@@ -367,6 +372,7 @@ def test_the_mariadb_clone_follows_grants_and_revocations(site: Site, mariadb: D
     assert grants("shop_clone") == grants("shop")
 
 
+@pytest.mark.long
 def test_a_password_that_the_policy_rejects_can_be_discarded(site: Site, mariadb: Database) -> None:
     arn = site.enroll(mariadb)
     # The runner's passwords have 32 characters.

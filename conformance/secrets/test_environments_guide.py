@@ -95,6 +95,7 @@ def job(shell: Shell, server: NewServer, github: GitHub) -> Job:
     return Job(shell, server, github)
 
 
+@pytest.mark.long
 def test_both_command_lines_use_the_profile(shell: Shell) -> None:
     assert shell.run(NO_SETTINGS, block(PAGE, "profile add staging")).count(":user/dave") == 2
 

@@ -53,6 +53,7 @@ def test_compose_reads_an_export_exactly(tmp_path: Path) -> None:
     assert read_with_compose(me, me.run("secret export values --format compose")) == values
 
 
+@pytest.mark.long
 def test_the_format_of_docker_warns_of_values_that_compose_changes(tmp_path: Path) -> None:
     me = Workstation(tmp_path)
     for value in ["plain", "C:\\new\\", "it's", *CHANGED_BY_COMPOSE]:

@@ -36,6 +36,7 @@ def shell_of(server: SecretServer) -> Shell:
     return shell
 
 
+@pytest.mark.long
 def test_secrets_manager(server: SecretServer) -> None:
     shell = shell_of(server)
     store, versions, access, find, delete = blocks("docs/operations/secrets.md")

@@ -123,7 +123,14 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KeyStoreServer]
     yield from running(tmp_path_factory.mktemp("k"))
 
 
-@pytest.mark.parametrize("fault", [error(429, "Throttling"), error(500, "Internal"), error(503, "DependencyTimeout")])
+@pytest.mark.parametrize(
+    "fault",
+    [
+        pytest.param(error(429, "Throttling"), marks=pytest.mark.long),
+        pytest.param(error(500, "Internal"), marks=pytest.mark.long),
+        error(503, "DependencyTimeout"),
+    ],
+)
 @pytest.mark.parametrize("external", ["old", "new"])
 def test_a_failure_of_an_external_key_store_fails_a_key_change(
     server: KeyStoreServer, external: str, fault: Response

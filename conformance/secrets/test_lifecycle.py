@@ -83,6 +83,7 @@ def test_a_password_uses_its_whole_alphabet(secrets: Client, options: dict[str, 
     assert (len(password), set(password)) == (4096, set(alphabet))
 
 
+@pytest.mark.long
 def test_a_password_has_each_type_of_character(secrets: Client) -> None:
     assert len(secrets.get_random_password()["RandomPassword"]) == 32
     assert len(secrets.get_random_password(PasswordLength=1, RequireEachIncludedType=False)["RandomPassword"]) == 1

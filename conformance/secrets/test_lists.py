@@ -80,6 +80,7 @@ def test_the_order_of_last_access_includes_the_latest_read(secrets: Client) -> N
     assert names(secrets, SortBy="last-accessed-date", SortOrder="desc")[-1] == "c"
 
 
+@pytest.mark.long
 def test_pages_survive_deletions(secrets: Client) -> None:
     for number in range(103):
         secrets.create_secret(Name=f"secret-{number}")

@@ -67,6 +67,7 @@ def actions(me: Workstation, options: str) -> dict[str, str]:
     return {row["name"]: row["action"] for row in me.json(f"secret import {options}")["secrets"]}
 
 
+@pytest.mark.long
 def test_an_approle_login_reads_a_moved_secret_and_an_old_ciphertext(
     bao: Client, shell: Shell, vault_port: str
 ) -> None:
@@ -81,6 +82,7 @@ def test_an_approle_login_reads_a_moved_secret_and_an_old_ciphertext(
     assert printed.endswith("card 4111")
 
 
+@pytest.mark.long
 def test_mariadb_reads_its_tables_after_moving_in_and_out(bao: Client, shell: Shell, vault_port: str) -> None:
     keys = [os.urandom(32).hex() for _ in range(13)]
     openbao.mount(bao, "mariadb")
@@ -182,6 +184,7 @@ def test_a_version_gets_no_number_that_is_used_or_invalid(me: Workstation, numbe
         secrets.put_secret_value(SecretId="a", SecretString="second")
 
 
+@pytest.mark.long
 def test_an_import_lists_what_it_leaves_behind(bao: Client, me: Workstation, vault_port: str) -> None:
     def note() -> str:
         return str(me.json("secret import --from-vault lossy")["secrets"][0]["note"])
@@ -239,6 +242,7 @@ def test_an_import_leaves_no_gap_that_the_source_could_fill(bao: Client, me: Wor
     assert actions(me, "--from-vault hidden") == {"hidden/a": "changed"}
 
 
+@pytest.mark.long
 def test_a_full_path_drops_versions_only_if_its_source_does(bao: Client, me: Workstation) -> None:
     def retention(name: str) -> str:
         [tag] = me.client("secretsmanager").describe_secret(SecretId=f"full/{name}")["Tags"]
@@ -264,6 +268,7 @@ def test_kv_version_1_and_unusable_sources(bao: Client, me: Workstation) -> None
     assert "permission denied" in me.refused("secret import --from-vault team/old", BAO_TOKEN="wrong")
 
 
+@pytest.mark.long
 def test_a_wrapped_transit_key_becomes_an_ordinary_key(bao: Client, me: Workstation, shell: Shell) -> None:
     transit, text = bao.secrets.transit, base64.b64encode(b"text").decode()
     shell.run(
@@ -372,6 +377,7 @@ def test_no_import_drops_the_deny_of_a_former_key_unasked(me: Workstation, other
     assert f"the policy of its key {key} has a Deny" in me.refused("secret import --from-profile aws")
 
 
+@pytest.mark.long
 def test_a_path_without_a_readable_version_stops_no_program(me: Workstation, vault_port: str) -> None:
     ours = hvac.Client(vault_port, me.json("vault-token", **me.user("secretsmanager:*"))["token"])
     for name in ["kept", "gone"]:
@@ -394,6 +400,7 @@ def test_the_limit_of_its_source_costs_an_import_no_version(me: Workstation, oth
     assert value(me.client("secretsmanager"), "db", VersionId=first) == "1"
 
 
+@pytest.mark.long
 def test_a_repeated_import_keeps_the_retention_of_the_copy(me: Workstation, other: Workstation) -> None:
     theirs, ours = other.client("secretsmanager"), me.client("secretsmanager")
     tags = [{"Key": "strongroom:keep-versions", "Value": "newest"}]
@@ -444,6 +451,7 @@ def test_a_copy_that_outgrows_its_source_keeps_its_versions(me: Workstation, oth
     assert ours.describe_secret(SecretId="db")["Tags"] == [{"Key": "strongroom:keep-versions", "Value": "true"}]
 
 
+@pytest.mark.long
 def test_ciphertexts_move_in_and_out(me: Workstation, other: Workstation, shell: Shell) -> None:
     key, context = other.json("key create")["Arn"], {"app": "shop"}
     other.run(f"encrypt - -k {key} -o report.encrypted", b"report")

@@ -234,7 +234,15 @@ def test_a_user_who_added_a_replica_cannot_extend_it_to_a_key_that_excludes_them
 
 
 @pytest.mark.parametrize("obstacle", ["disabled key", "no permission"])
-@pytest.mark.parametrize("write", ["put", "update", "pending", "rollback"])
+@pytest.mark.parametrize(
+    "write",
+    [
+        "put",
+        pytest.param("update", marks=pytest.mark.long),
+        pytest.param("pending", marks=pytest.mark.long),
+        "rollback",
+    ],
+)
 def test_a_write_that_a_replica_cannot_follow_changes_nothing(
     secrets: Client, iam: Client, remote: Client, account: str, arn: str, write: str, obstacle: str
 ) -> None:
@@ -276,6 +284,7 @@ def test_a_replica_follows_a_rollback_to_a_version_under_a_former_key(
     assert value(remote, "app") == "first"
 
 
+@pytest.mark.long
 def test_a_replica_is_in_sync_only_with_all_kept_versions(secrets: Client, remote: Client, arn: str) -> None:
     versions = put_versions(secrets, 204)
     replicate(secrets)

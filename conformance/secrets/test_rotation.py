@@ -114,15 +114,15 @@ def test_only_configured_functions_can_be_named(server: SecretServer, function: 
 @pytest.mark.parametrize(
     ("step", "response"),
     [
-        ("createSecret", Response(function_error="Unhandled")),
+        pytest.param("createSecret", Response(function_error="Unhandled"), marks=pytest.mark.long),
         ("setSecret", Response(body=b'{"errorType": "ValueError", "errorMessage": "hunter2"}')),
-        ("setSecret", Response(body=b"\xff<html>hunter2")),
-        ("testSecret", Response(status=500)),
-        ("testSecret", Response(status=307)),
-        ("testSecret", Response(body=b"[" * 10_000_000)),
-        ("testSecret", None),
+        pytest.param("setSecret", Response(body=b"\xff<html>hunter2"), marks=pytest.mark.long),
+        pytest.param("testSecret", Response(status=500), marks=pytest.mark.long),
+        pytest.param("testSecret", Response(status=307), marks=pytest.mark.long),
+        pytest.param("testSecret", Response(body=b"[" * 10_000_000), marks=pytest.mark.long),
+        pytest.param("testSecret", None, marks=pytest.mark.long),
         # It reports success, but has not moved the label.
-        ("finishSecret", Response()),
+        pytest.param("finishSecret", Response(), marks=pytest.mark.long),
     ],
     ids=["error header", "error object", "garbage", "500", "redirect", "endless", "disconnect", "no effect"],
 )
@@ -193,6 +193,7 @@ def test_an_interrupted_rotation_resumes_with_its_pending_version(
     assert function.steps(arn) == STEPS[:2] + STEPS
 
 
+@pytest.mark.long
 def test_a_rotation_finishes_after_a_rollback(server: SecretServer, arn: str) -> None:
     secrets, first = server.secrets, labels(server.secrets, arn)["AWSCURRENT"]
     second = rotate(server, arn)

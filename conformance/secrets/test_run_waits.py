@@ -80,6 +80,7 @@ def test_a_server_that_does_not_answer_does_not_prolong_the_wait(tmp_path: Path)
         assert time.monotonic() - start < 50
 
 
+@pytest.mark.long
 def test_run_does_not_wait_after_a_refusal(me: Workstation) -> None:
     pod = create_role(me)
     stranger = me.write("stranger", identity_provider.token("system:serviceaccount:shop:other"))

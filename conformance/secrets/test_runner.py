@@ -134,7 +134,11 @@ def test_a_handler_finds_lambdas_context_and_environment(runner: Runner) -> None
     assert found == [members, variables, None, "VALUE = 7"]
 
 
-@pytest.mark.parametrize("python", [sys.executable, "/usr/bin/python3"], ids=["pinned boto3", "Debian's boto3"])
+@pytest.mark.parametrize(
+    "python",
+    [sys.executable, pytest.param("/usr/bin/python3", marks=pytest.mark.long)],
+    ids=["pinned boto3", "Debian's boto3"],
+)
 def test_a_plain_client_reaches_this_server(tmp_path: pathlib.Path, account: str, python: str) -> None:
     """The handler only inspects the clients that would reach AWS."""
     arn = secret_clients.client(account, "eu-west-1").create_secret(Name="app", SecretString="value")["ARN"]
@@ -222,7 +226,7 @@ def test_invalid_requests(runner: Runner, name: str, body: bytes, headers: dict[
     ("options", "message"),
     [
         pytest.param("--token-file=absent", "cannot read absent", marks=pytest.mark.long),
-        ("--token-file=/dev/null", "must hold one line"),
+        pytest.param("--token-file=/dev/null", "must hold one line", marks=pytest.mark.long),
         ("--listen=0.0.0.0:0", "use a loopback address"),
         pytest.param("--listen=9001", "expected an IP address and a port", marks=pytest.mark.long),
         pytest.param("--listen=127.0.0.1:65536", "the port must be", marks=pytest.mark.long),
@@ -230,7 +234,7 @@ def test_invalid_requests(runner: Runner, name: str, body: bytes, headers: dict[
         pytest.param(
             "--function=mariadb-single-user=code/functions.py", "there is already a function", marks=pytest.mark.long
         ),
-        ("--listen=127.0.0.1:0", "set SECRETS_MANAGER_ENDPOINT"),
+        pytest.param("--listen=127.0.0.1:0", "set SECRETS_MANAGER_ENDPOINT", marks=pytest.mark.long),
     ],
 )
 def test_invalid_options(runner: Runner, options: str, message: str) -> None:

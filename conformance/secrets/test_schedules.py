@@ -123,6 +123,7 @@ def own_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     ],
     ids=str,
 )
+@pytest.mark.long
 def test_the_next_rotation_date_is_the_end_of_the_window(
     server: Server, rules: dict[str, object], window_end: str
 ) -> None:
@@ -156,6 +157,7 @@ def test_the_next_rotation_date_is_the_end_of_the_window(
     ],
     ids=str,
 )
+@pytest.mark.long
 def test_an_invalid_schedule_changes_nothing(server: Server, rules: dict[str, object]) -> None:
     arn = server.create_secret()
     before = labels(server.secrets, arn)
@@ -165,6 +167,7 @@ def test_an_invalid_schedule_changes_nothing(server: Server, rules: dict[str, ob
     assert labels(server.secrets, arn) == before
 
 
+@pytest.mark.long
 def test_a_schedule_rotates_until_it_is_cancelled_or_the_secret_deleted(own_server: Server) -> None:
     secrets = own_server.secrets
     scheduled, cancelled, deleted = arns = [own_server.create_secret() for _ in range(3)]
@@ -243,6 +246,7 @@ def test_a_secret_disappears_after_its_recovery_window(own_server: Server) -> No
     refused(own_server.secrets.restore_secret, "ResourceNotFoundException", SecretId=arn)
 
 
+@pytest.mark.long
 def test_old_versions_without_labels_are_deleted(own_server: Server) -> None:
     secrets, arn = own_server.secrets, own_server.create_secret()
     oldest = labels(secrets, arn)["AWSCURRENT"]
@@ -256,7 +260,7 @@ def test_old_versions_without_labels_are_deleted(own_server: Server) -> None:
     assert value(secrets, arn, VersionId=kept) == "kept"
 
 
-@pytest.mark.parametrize("count", [2, 101])
+@pytest.mark.parametrize("count", [2, pytest.param(101, marks=pytest.mark.long)])
 def test_a_promoted_replica_of_another_account_keeps_its_versions(own_server: Server, count: int) -> None:
     """`count` versions are written before the promotion, and the rest of 103 after it."""
     secrets, kms = own_server.secrets, dev_server.client(own_server.endpoint, "kms", ACCOUNT)

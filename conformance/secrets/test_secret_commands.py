@@ -22,6 +22,7 @@ def me(tmp_path: Path) -> Workstation:
     return Workstation(tmp_path)
 
 
+@pytest.mark.long
 def test_the_guide(tmp_path: Path) -> None:
     shell, page = Shell(tmp_path), "docs/operations/application-secrets.md"
     printed = shell.run(*blocks(page))
@@ -64,7 +65,14 @@ def test_the_prompt_stores_no_part_of_a_paste(me: Workstation) -> None:
         assert me.run("secret get s") == b"typed"
 
 
-@pytest.mark.parametrize(("encoding", "ending"), [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
+@pytest.mark.parametrize(
+    ("encoding", "ending"),
+    [
+        pytest.param("utf-8", "\n", marks=pytest.mark.long),
+        ("utf-8-sig", "\r\n"),
+        pytest.param("utf-16", "\r\n", marks=pytest.mark.long),
+    ],
+)
 def test_env_files_import_exactly(me: Workstation, encoding: str, ending: str) -> None:
     me.write(".env", ENV.replace("\n", ending).encode(encoding))
     me.run("secret import .env --prefix app --dry-run")
@@ -240,6 +248,7 @@ def test_no_command_calls_aws_because_the_endpoint_is_missing(me: Workstation) -
         assert "pass --profile for AWS" in me.refused(command, **variables), command
 
 
+@pytest.mark.long
 def test_bash_completes_names(me: Workstation) -> None:
     for command in ["key create --alias files", "secret put shop/db", "parameter put /shop/host"]:
         me.run(command, b"x")

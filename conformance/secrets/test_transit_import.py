@@ -155,7 +155,7 @@ def test_an_import_never_mixes_keys(port: Port, me: Workstation) -> None:
         assert "enable it first" in me.refused(rest)
 
 
-@pytest.mark.parametrize("kind", ["aes256-gcm96", "ecdsa-p256"])
+@pytest.mark.parametrize("kind", ["aes256-gcm96", pytest.param("ecdsa-p256", marks=pytest.mark.long)])
 def test_another_key_with_the_same_name_changes_nothing(port: Port, me: Workstation, kind: str) -> None:
     ours = port.client(me, "kms:*")
     with openbao.running(me.folder) as bao:
@@ -174,7 +174,7 @@ def test_another_key_with_the_same_name_changes_nothing(port: Port, me: Workstat
     assert send(ours, "GET transit/keys/k") == before
 
 
-@pytest.mark.parametrize(("name", "path"), [("ec", "sign/ec"), ("mac", "hmac/mac")])
+@pytest.mark.parametrize(("name", "path"), [("ec", "sign/ec"), pytest.param("mac", "hmac/mac", marks=pytest.mark.long)])
 def test_the_named_key_governs_its_versions(port: Port, me: Workstation, name: str, path: str) -> None:
     with openbao.running(me.folder) as bao:
         me.environment |= openbao.variables(bao)
@@ -240,10 +240,10 @@ def test_the_named_key_governs_its_versions(port: Port, me: Workstation, name: s
     ("alias", "is_filled", "refusal"),
     [
         ("orders", False, None),
-        ("mac/-v2", False, None),
-        ("mac", False, "aws kms delete-alias --alias-name alias/mac"),
+        pytest.param("mac/-v2", False, None, marks=pytest.mark.long),
+        pytest.param("mac", False, "aws kms delete-alias --alias-name alias/mac", marks=pytest.mark.long),
         ("mac", True, "cannot confirm that version 2"),
-        ("mac/-v1", True, "IncorrectKeyMaterial"),
+        pytest.param("mac/-v1", True, "IncorrectKeyMaterial", marks=pytest.mark.long),
     ],
 )
 def test_an_import_trusts_no_key_that_another_has_prepared(
@@ -282,6 +282,7 @@ def test_an_import_trusts_no_key_that_another_has_prepared(
     assert kms.describe_key(KeyId=f"alias/{alias}")["KeyMetadata"]["Arn"] in filled_keys() - {prepared}
 
 
+@pytest.mark.long
 def test_an_importer_may_be_limited_to_the_aliases_of_a_mount(me: Workstation) -> None:
     of_team = {**allow("kms:*"), "Condition": {"ForAnyValue:StringLike": {"kms:ResourceAliases": "alias/team/*"}}}
     general = allow("kms:CreateKey", "kms:CreateAlias", "kms:UpdateAlias", "kms:TagResource", "kms:DescribeKey")

@@ -20,6 +20,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecretServer]:
     server.stop()
 
 
+@pytest.mark.long
 def test_the_requests_of_pg_tde(server: SecretServer) -> None:
     """In the order of src/keyring/keyring_vault.c in percona/pg_tde, with the guide's user."""
     vault = Vault(server)

@@ -186,7 +186,8 @@ def row_of(subject: Subject, call: Call, found: tuple[int, Any], expected: tuple
     return None
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 9))])
+@pytest.mark.parametrize("seed", range(1, 9))
+@pytest.mark.long
 def test_every_difference_is_a_row_of_the_guide(bao: Client, ours: Client, seed: int) -> None:
     dice, names = random.Random(seed), (f"s{seed}-{number}" for number in itertools.count())
     rows = {line.split("|")[1].strip() for line in (ROOT / PAGE).read_text().splitlines() if line.startswith("|")}
@@ -275,6 +276,7 @@ def test_the_calls_of_a_client(bao: Client, ours: Client, client: Callable[[Tran
     assert differences(client, ours, bao) == []
 
 
+@pytest.mark.long
 def test_the_guide_names_every_call_that_is_not_served(bao: Client, ours: Client) -> None:
     rows = re.findall(r"^\| 405 (?:in )?(\w+) \| (.*) \|$", (ROOT / PAGE).read_text(), re.MULTILINE)
     named = {subject: set(re.findall(r"`(.*?)`", text)) for subject, text in rows}

@@ -175,13 +175,21 @@ def patch_and_hash(call: Transcript) -> None:
 
 @pytest.mark.parametrize(
     "scenario",
-    [encrypt_and_rotate, derive_in_batches, sign_and_verify, delete_and_undelete, prune_and_destroy, patch_and_hash],
+    [
+        encrypt_and_rotate,
+        pytest.param(derive_in_batches, marks=pytest.mark.long),
+        sign_and_verify,
+        delete_and_undelete,
+        pytest.param(prune_and_destroy, marks=pytest.mark.long),
+        pytest.param(patch_and_hash, marks=pytest.mark.long),
+    ],
 )
 def test_answers_are_those_of_openbao(bao: Client, ours: Client, scenario: Any) -> None:  # noqa: ANN401 (a function)
     assert differences(scenario, ours, bao) == []
 
 
 @pytest.mark.parametrize("kind", ["ecdsa-p256", "ecdsa-p384", "ecdsa-p521", "rsa-2048"])
+@pytest.mark.long
 def test_openbao_verifies_our_signatures_with_every_hash(bao: Client, ours: Client, kind: str) -> None:
     """The prehashed request is that of cosign."""
     public = send(ours, "POST transit/keys/k", {"type": kind})[1]["keys"]["1"]["public_key"]
@@ -379,6 +387,7 @@ def test_a_secret_with_a_limit_cannot_be_told_to_keep_its_versions(me: Workstati
     secrets.tag_resource(SecretId="kv/a", Tags=tags)
 
 
+@pytest.mark.long
 def test_a_pss_signature_verifies_with_any_salt(me: Workstation, ours: Client) -> None:
     key = rsa.generate_private_key(65537, 2048)
     form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()

@@ -167,6 +167,7 @@ def test_each_role_can_do_what_it_could_or_the_plan_says_why_not(bao: Client, tm
             assert found < expected if name in NARROWED else found == expected, name
 
 
+@pytest.mark.long
 def test_the_script_stops_before_it_would_exceed_a_quota(bao: Client, tmp_path: Path) -> None:
     # Each version of a signing key becomes a KMS key.
     bao.write("transit/keys/release/rotate")

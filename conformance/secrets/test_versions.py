@@ -193,6 +193,7 @@ def test_versions_are_listed_in_pages(secrets: Client, arn: str) -> None:
     refused(secrets.list_secret_version_ids, "InvalidNextTokenException", **request, NextToken="garbage")
 
 
+@pytest.mark.long
 def test_concurrent_writers_leave_exactly_one_current_version(secrets: Client, arn: str) -> None:
     secret_clients.check_concurrent_writes([secrets], arn)
 
