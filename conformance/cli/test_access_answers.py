@@ -108,6 +108,7 @@ def test_unused_lists_a_group_s_permission_that_only_a_colleague_used(me: Workst
     assert "only partly used, and not by user/dave" in findings
 
 
+@pytest.mark.long
 def test_unused_lists_a_permission_that_only_described_its_key(me: Workstation) -> None:
     me.run("key create --alias orders")
     me.run("allow dave --key orders")
@@ -118,6 +119,7 @@ def test_unused_lists_a_permission_that_only_described_its_key(me: Workstation) 
     assert not re.search("^strongroom", script, re.MULTILINE)
 
 
+@pytest.mark.long
 def test_unused_says_what_it_did_not_review_when_it_finds_nothing(me: Workstation) -> None:
     script = me.run("access dave --unused 90d").decode()
     assert re.search("# Not reviewed: .*grants.*other Regions.*\n# No unused permission", script), script
@@ -134,6 +136,7 @@ def test_revoke_fails_while_a_replica_gives_the_access(me: Workstation, kind: st
 
 
 @pytest.mark.parametrize(("kind", "operation"), [("key", "Encrypt"), ("secret", "GetSecretValue")])
+@pytest.mark.long
 def test_access_and_the_audit_search_find_the_use_of_a_replica(me: Workstation, kind: str, operation: str) -> None:
     replica = replicated(me, kind)
     [row] = rows(me, f"--{kind} orders")
@@ -157,6 +160,7 @@ def test_a_search_of_the_data_folder_finds_the_use_of_a_replica(tmp_path: Path, 
             assert [json.loads(line)["awsRegion"] for line in printed.splitlines()] == [AWAY]
 
 
+@pytest.mark.long
 def test_the_reader_of_a_secret_or_parameter_has_access_only_to_its_key(me: Workstation) -> None:
     for alias in ("values", "idle"):
         me.run(f"key create --alias {alias}")
@@ -322,6 +326,7 @@ def test_the_advice_of_unused_breaks_no_batch_with_a_malformed_name(me: Workstat
         follow_unused(me, since)
 
 
+@pytest.mark.long
 def test_removing_a_user_lists_what_it_made_for_others(me: Workstation) -> None:
     give(me, allow("*"))
     me.run("user add application")
@@ -370,6 +375,7 @@ def test_explain_takes_a_name_on_the_server_too(tmp_path: Path) -> None:
         assert json.loads(me.run(f"{question} {arn} --principal dave"))["decision"] == "allowed"
 
 
+@pytest.mark.long
 def test_access_names_the_former_key_of_an_alias(me: Workstation) -> None:
     me.run("key create --alias orders")
     me.run("allow dave --key orders")
@@ -381,6 +387,7 @@ def test_access_names_the_former_key_of_an_alias(me: Workstation) -> None:
     assert rows(me, "--key orders") == [] != rows(me, f"--key {former}")
 
 
+@pytest.mark.long
 def test_revoke_names_the_former_key_that_a_group_without_members_keeps(me: Workstation) -> None:
     for command in ["key create --alias orders", "group add shop", "allow shop --key orders"]:
         me.run(command)
@@ -416,6 +423,7 @@ def test_a_search_by_person_is_complete_if_they_called_in_only_one_region(me: Wo
     assert "incomplete" not in me.run("user remove dave --yes").decode()
 
 
+@pytest.mark.long
 def test_the_report_does_not_call_verifying_all_uses_of_a_ca_s_key(me: Workstation) -> None:
     give(me, allow("kms:*"))
     Authority.root(me.client("acm-pca"))
@@ -436,6 +444,7 @@ def test_a_direct_call_with_the_context_of_a_service_is_a_use_of_the_key(me: Wor
     assert me.attempt("revoke dave --key orders")[0] == 1
 
 
+@pytest.mark.long
 def test_access_and_the_report_agree_on_an_aws_managed_key(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/db")
@@ -451,6 +460,7 @@ def test_removing_a_user_lists_a_key_that_it_created_with_a_policy(me: Workstati
     assert re.search(f"^key policy +{key}", me.run("user remove dave --yes").decode(), re.MULTILINE)
 
 
+@pytest.mark.long
 def test_removing_a_user_lists_the_permissions_that_it_gave(me: Workstation) -> None:
     give(me, allow("*"))
     me.run("user add erin")
@@ -509,7 +519,9 @@ def test_an_owner_s_list_of_uses_names_replicas_or_says_that_it_omits_them(me: W
     assert (page["ReplicaArns"], AWAY in str(page.get("IncompleteReasons"))) == ([replica], False)
 
 
-@pytest.mark.parametrize("session", ["assumed-role/job/nightly", "federated-user/nightly"])
+@pytest.mark.parametrize(
+    "session", ["assumed-role/job/nightly", pytest.param("federated-user/nightly", marks=pytest.mark.long)]
+)
 def test_a_grant_for_a_session_on_a_secret_s_key_is_access_of_whoever_starts_it(me: Workstation, session: str) -> None:
     key = me.client("kms").create_key()["KeyMetadata"]["Arn"]
     me.client("secretsmanager").create_secret(Name="db", SecretString="a", KmsKeyId=key)
@@ -534,6 +546,7 @@ def test_a_grant_for_a_session_on_a_secret_s_key_is_access_of_whoever_starts_it(
     assert (status, grantee in output.decode() + notes) == (1, True), notes
 
 
+@pytest.mark.long
 def test_unused_spares_the_levels_that_an_owner_gives(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("secret put other", b"a")
@@ -689,6 +702,7 @@ def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation
     assert "and not by user/erin" in findings("erin")["secret shop/* (read)"]
 
 
+@pytest.mark.long
 def test_unused_keeps_a_level_for_a_call_that_only_its_conditional_statement_allows(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/db --write")
@@ -720,6 +734,7 @@ def test_removing_a_user_searches_a_region_without_keys_or_permissions(me: Works
     assert "following lists" not in printed
 
 
+@pytest.mark.long
 def test_removing_a_user_lists_the_kmip_keys_that_it_got(tmp_path: Path) -> None:
     with kmip_gateway.development(tmp_path) as server:
         me = Workstation(tmp_path, server.endpoint)
@@ -750,6 +765,7 @@ def test_removing_a_user_lists_the_certificates_whose_private_keys_it_knows(me: 
     assert "may also know data keys" in printed
 
 
+@pytest.mark.long
 def test_removing_a_user_lists_its_issued_certificates_and_acme_credentials(tmp_path: Path) -> None:
     with dev_server.running(tmp_path, "--acme", "127.0.0.1:0") as endpoint:
         me = Workstation(tmp_path, endpoint)
@@ -765,6 +781,7 @@ def test_removing_a_user_lists_its_issued_certificates_and_acme_credentials(tmp_
         assert b"CreateAcmeEndpoint" in me.run(command.replace("REGION", "us-east-1"))
 
 
+@pytest.mark.long
 def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_replacement(me: Workstation) -> None:
     me.run("secret put shop/db", b"a")
     me.run("allow dave --secret shop/* --write --for 300d")

@@ -135,6 +135,7 @@ def test_another_account_sees_nothing(created):
     assert {event["EventName"] for event in events} <= {"LookupEvents"}
 
 
+@pytest.mark.long
 def test_a_trail_is_made_started_stopped_and_deleted(root, account):
     name = f"trail-{next(_names)}"
     arn = f"arn:aws:cloudtrail:{clients.REGION}:{account}:trail/{name}"
@@ -162,6 +163,7 @@ def test_a_trail_is_made_started_stopped_and_deleted(root, account):
     fails("TrailNotFoundException", *status, by=root)
 
 
+@pytest.mark.long
 def test_key_events_may_be_left_out_of_a_trail(root):
     name = f"trail-{next(_names)}"
     aws("cloudtrail", "create-trail", "--name", name, "--s3-bucket-name", "bucket", by=root)

@@ -67,6 +67,7 @@ def test_data_are_told_by_query(key):
     assert sum(result["Values"]) == TIMES
 
 
+@pytest.mark.long
 def test_refusals_have_the_codes_of_query(key):
     statistics = ["cloudwatch", "get-metric-statistics", "--namespace", "AWS/KMS", "--metric-name", "SuccessfulRequest"]
     day = ["--start-time", "2026-01-01T00:00:00Z", "--end-time", "2026-01-02T00:01:00Z"]

@@ -237,6 +237,7 @@ def test_a_closed_port_is_named(site: Site) -> None:
         assert "strongroom dev" not in site.machine.fails(site.list_keys(url), url, "strongroom serve")
 
 
+@pytest.mark.long
 def test_an_untrusted_certificate_is_explained(site: Site) -> None:
     machine, command = site.machine, f"key list --endpoint-url {site.url('api')}"
     machine.issue("other")
@@ -324,6 +325,7 @@ def test_a_missing_data_folder_is_named(machine: Machine) -> None:
         machine.fails(command, "strongroom-data", "--config FILE")
 
 
+@pytest.mark.long
 def test_a_stopped_or_sealed_server_is_named(initialized: Machine) -> None:
     initialized.fails("status --config server.toml", "it is not running", f"`strongroom {SERVE}`")
     with initialized.serving() as port:
@@ -333,6 +335,7 @@ def test_a_stopped_or_sealed_server_is_named(initialized: Machine) -> None:
         initialized.fails(command, "strongroom unseal", AWS_ACCESS_KEY_ID="test", AWS_SECRET_ACCESS_KEY="test")
 
 
+@pytest.mark.long
 def test_wrong_files_and_addresses_of_a_server_are_named(site: Site, initialized: Machine) -> None:
     initialized.issue("first")
     initialized.issue("second")
@@ -362,6 +365,7 @@ def test_mistakes_with_the_gateway_are_named(site: Site) -> None:
 
 
 @needs_root
+@pytest.mark.long
 def test_a_user_learns_who_owns_the_obstacle(initialized: Machine) -> None:
     initialized.issue("server")
     with initialized.as_nobody():

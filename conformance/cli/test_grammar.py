@@ -34,6 +34,7 @@ def test_synonyms_work_but_are_not_listed(me: Workstation) -> None:
     assert listed(me, "key") & {"create", "add", "remove", "show"} == {"create"}
 
 
+@pytest.mark.long
 def test_commands_that_the_main_help_omits_have_their_own_help(me: Workstation) -> None:
     names = listed(me)
     assert {"secret", "setup"} <= names

@@ -73,6 +73,7 @@ def test_empty_input_never_replaces_a_file(me: Workstation) -> None:
     assert me.run("decrypt empty -o -") == b""
 
 
+@pytest.mark.long
 def test_commands_follow_the_region_of_each_key(me: Workstation) -> None:
     far, near = me.json("key create --region eu-west-1")["Arn"], me.json("key create --alias near")["Arn"]
     assert me.json(f"encrypt - -k {far} -k near -o file")["keyArns"] == [far, near]
@@ -95,6 +96,7 @@ def test_a_refused_command_leaves_no_key(me: Workstation) -> None:
     assert [key["KeyState"] for key in me.json("key list")] == ["PendingDeletion"]
 
 
+@pytest.mark.long
 def test_a_file_named_like_a_format_is_reported(me: Workstation) -> None:
     for command in ["key list", "audit list", "report"]:
         notes = me.notes(f"{command} --output json --force")
@@ -248,7 +250,7 @@ def test_a_long_file_gets_an_ed25519ph_signature(me: Workstation) -> None:
     assert verified["SignatureValid"]
 
 
-@pytest.mark.parametrize("options", ["", "--unsigned"])
+@pytest.mark.parametrize("options", ["", pytest.param("--unsigned", marks=pytest.mark.long)])
 def test_reencrypt_replaces_only_a_whole_and_readable_file(me: Workstation, options: str) -> None:
     file = encrypted(me, options)
     good = file.read_bytes()

@@ -92,6 +92,7 @@ def test_the_guide_imports_the_xor_of_its_components(me: Workstation) -> None:
     assert me.run("decrypt -", message) == b"text"
 
 
+@pytest.mark.long
 def test_a_custodian_corrects_a_component(me: Workstation) -> None:
     status, screen = ceremony(
         me,

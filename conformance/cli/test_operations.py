@@ -107,7 +107,10 @@ def policies(_folder):
     assert kms("list-key-policies", *key)["PolicyNames"] == ["default"]
 
 
-@scenario("create-grant", "list-grants", "list-retirable-grants", "retire-grant", "revoke-grant")
+@scenario(
+    "create-grant", "list-grants", "list-retirable-grants", "retire-grant", "revoke-grant",
+    marks=pytest.mark.long,
+)
 def grants(_folder):
     key = ["--key-id", create_key()]
     people = ["--grantee-principal", CALLER, "--retiring-principal", CALLER]
@@ -171,7 +174,7 @@ def signatures(folder):
     fails("KMSInvalidSignatureException", "kms", "verify", *said, "--signature", wrong)
 
 
-@scenario("generate-mac", "verify-mac")
+@scenario("generate-mac", "verify-mac", marks=pytest.mark.long)
 def macs(folder):
     key = ["--key-id", create_key("--key-spec", "HMAC_384", "--key-usage", "GENERATE_VERIFY_MAC")]
     said = [*key, "--message", folder.put("message", MESSAGE), "--mac-algorithm", "HMAC_SHA_384"]
@@ -197,7 +200,7 @@ def shared_secrets(folder):
     assert kms("decapsulate", *key, "--shared-secret-ciphertext-blob", blob)["SharedSecret"] == reply["SharedSecret"]
 
 
-@scenario("get-parameters-for-import", "import-key-material", "delete-imported-key-material")
+@scenario("get-parameters-for-import", "import-key-material", "delete-imported-key-material", marks=pytest.mark.long)
 def imports(folder):
     key = ["--key-id", create_key("--origin", "EXTERNAL")]
     wrapping = ["--wrapping-algorithm", "RSAES_OAEP_SHA_256", "--wrapping-key-spec", "RSA_2048"]
@@ -218,6 +221,7 @@ def imports(folder):
 @scenario(
     "enable-key-rotation", "get-key-rotation-status", "disable-key-rotation", "rotate-key-on-demand",
     "list-key-rotations",
+    marks=pytest.mark.long,
 )
 def rotation(_folder):
     key = ["--key-id", create_key()]
@@ -231,7 +235,7 @@ def rotation(_folder):
     assert kms("get-key-rotation-status", *key)["KeyRotationEnabled"] is False
 
 
-@scenario("replicate-key", "update-primary-region")
+@scenario("replicate-key", "update-primary-region", marks=pytest.mark.long)
 def regions(_folder):
     key = create_key("--multi-region")
     reply = kms("replicate-key", "--key-id", key, "--replica-region", "eu-west-1")

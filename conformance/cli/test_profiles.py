@@ -151,7 +151,7 @@ def test_concurrent_commands_lose_no_profile(me: Workstation) -> None:
     assert [caller(me, name) for name in names] == ["dave"] * len(names)
 
 
-@pytest.mark.parametrize("call", ["write", "fsync", "rename"])
+@pytest.mark.parametrize("call", ["write", pytest.param("fsync", marks=pytest.mark.long), "rename"])
 def test_a_kill_at_any_step_keeps_the_other_profiles_and_leaves_no_key_without_its_server(
     me: Workstation, call: str
 ) -> None:

@@ -100,6 +100,7 @@ def test_an_ownership_in_an_edited_policy_ends_with_its_shares(me: Workstation) 
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
+@pytest.mark.long
 def test_the_refusal_for_an_owner_s_edited_policy_says_how_to_end_the_shares(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --read --share")
     me.run("allow dave --secret billing/db", **settings(me, "lead"))
@@ -124,6 +125,7 @@ def test_a_share_in_an_edited_policy_keeps_its_ownership_from_ending(me: Worksta
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
+@pytest.mark.long
 def test_the_share_of_a_deleted_owner_is_revoked_by_its_id(me: Workstation) -> None:
     iam = me.client("iam")
     me.run("allow lead --secret billing/* --read --share")
@@ -165,6 +167,7 @@ def test_an_owner_revokes_nothing_that_an_owner_needs_to_share(me: Workstation) 
     me.run("allow staff --secret billing/db", **dave)
 
 
+@pytest.mark.long
 def test_a_deleted_secret_does_not_keep_an_owner_from_their_folder(me: Workstation) -> None:
     lead = settings(me, "lead")
     me.run("allow lead --secret billing/* --write --share")
@@ -175,6 +178,7 @@ def test_a_deleted_secret_does_not_keep_an_owner_from_their_folder(me: Workstati
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "dave"))
 
 
+@pytest.mark.long
 def test_revoking_shares_succeeds_if_that_ends_the_owner_s_last_route(me: Workstation) -> None:
     for command in ("group add staff", "group join staff lead", "allow lead --secret billing/* --read --share"):
         me.run(command)
@@ -183,6 +187,7 @@ def test_revoking_shares_succeeds_if_that_ends_the_owner_s_last_route(me: Workst
     assert "AccessDenied" in me.refused("secret get billing/db", **settings(me, "lead"))
 
 
+@pytest.mark.long
 def test_a_folder_s_access_has_subfolders_and_future_names(me: Workstation) -> None:
     lead = settings(me, "lead")
     me.run("allow lead --secret billing/* --write --delete --share")
@@ -203,6 +208,7 @@ def test_unused_replaces_no_share_with_an_administrator_s_permission(me: Worksta
     assert ("ask the owner" in finding["Finding"], finding["Commands"]) == (True, [])
 
 
+@pytest.mark.long
 def test_a_later_deny_on_one_secret_leaves_an_owner_the_revocation_of_its_own_shares(me: Workstation) -> None:
     lead, dave = settings(me, "lead"), settings(me, "dave")
     me.run("user add erin")
@@ -219,7 +225,14 @@ def test_a_later_deny_on_one_secret_leaves_an_owner_the_revocation_of_its_own_sh
     me.run("secret get billing/db", **settings(me, "erin"))
 
 
-@pytest.mark.parametrize(("shared", "denied"), [("db", "db-*"), ("*", "*"), ("sub/*", "sub/*")])
+@pytest.mark.parametrize(
+    ("shared", "denied"),
+    [
+        ("db", "db-*"),
+        pytest.param("*", "*", marks=pytest.mark.long),
+        pytest.param("sub/*", "sub/*", marks=pytest.mark.long),
+    ],
+)
 def test_an_owner_cannot_revoke_what_a_policy_withholds_as_a_whole(me: Workstation, shared: str, denied: str) -> None:
     lead = settings(me, "lead")
     me.run("allow lead --secret billing/* --read --share")
@@ -231,6 +244,7 @@ def test_an_owner_cannot_revoke_what_a_policy_withholds_as_a_whole(me: Workstati
     assert [len(user["Permissions"]) for user in me.json("user list") if user["Name"] == "dave"] == [1]
 
 
+@pytest.mark.long
 def test_access_names_a_share_with_a_group_that_has_no_members(me: Workstation) -> None:
     lead = settings(me, "lead")
     me.run("group add later")
@@ -309,6 +323,7 @@ def test_a_person_who_signs_in_is_removed_like_a_user(me: Workstation) -> None:
     assert list(map(is_valid, sessions)) == [False, False, False, True, True]
 
 
+@pytest.mark.long
 def test_the_guide(tmp_path: Path) -> None:
     me = Workstation(tmp_path)
     # Each person's credentials end with their block.

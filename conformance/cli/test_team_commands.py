@@ -72,7 +72,7 @@ def test_revoke_fails_while_a_group_gives_the_access(me: Workstation) -> None:
     me.run("revoke dave --secret shop/db")
 
 
-@pytest.mark.parametrize("is_recreated", [False, True])
+@pytest.mark.parametrize("is_recreated", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_revoke_fails_while_a_former_key_of_the_alias_is_allowed(me: Workstation, is_recreated: bool) -> None:
     kms = me.client("kms")
     old, new = kms.describe_key(KeyId="alias/orders")["KeyMetadata"]["KeyId"], kms.create_key()["KeyMetadata"]["KeyId"]
@@ -166,6 +166,7 @@ def test_revoke_fails_for_future_secrets_named_sessions_and_what_it_cannot_check
     check("revoke job --secret shop/db", session)
 
 
+@pytest.mark.long
 def test_a_prefix_serves_batches_and_on_request_lists(me: Workstation) -> None:
     me.run("secret put other", b"x")
     me.run("allow dave --secret shop/* --write")
@@ -226,6 +227,7 @@ def follow_unused(me: Workstation, since: str, *regions: str) -> set[tuple[str, 
     return {(held["Pattern"].split(":")[3], held["Name"], held["Level"]) for held in left}
 
 
+@pytest.mark.long
 def test_unused_keeps_what_a_write_needs_in_the_region_of_a_replica(me: Workstation) -> None:
     replica = {"Region": "eu-west-1", "KmsKeyId": me.client("kms", "eu-west-1").create_key()["KeyMetadata"]["Arn"]}
     me.client("secretsmanager").replicate_secret_to_regions(SecretId="shop/db", AddReplicaRegions=[replica])
@@ -319,6 +321,7 @@ def test_removal_lists_reads_after_the_clock_was_set_back(tmp_path: Path, monkey
         assert re.findall(r"^secret +(\S+)", me.run("user remove dave --yes").decode(), re.MULTILINE) == ["shop/db"]
 
 
+@pytest.mark.long
 def test_removal_lists_what_was_given_before_the_event_history(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = MovedClock(tmp_path)
     monkeypatch.setenv("STRONGROOM", clock.program)
@@ -359,7 +362,7 @@ def test_an_access_key_is_replaced_without_an_outage(me: Workstation) -> None:
     me.run("whoami", **settings(me))
 
 
-@pytest.mark.parametrize("own", [0, 1])
+@pytest.mark.parametrize("own", [0, pytest.param(1, marks=pytest.mark.long)])
 def test_replacing_both_of_your_own_keys_does_not_lock_you_out(me: Workstation, own: int) -> None:
     me.client("iam").attach_user_policy(UserName="dave", PolicyArn="arn:aws:iam::aws:policy/AdministratorAccess")
     me.run("user rotate-key dave --output second.env")
@@ -439,6 +442,7 @@ def test_saving_a_key_policy_warns_of_an_unknown_action(me: Workstation) -> None
     assert "did you mean kms:Decrypt?" in me.notes("key policy orders --set policy.json")
 
 
+@pytest.mark.long
 def test_access_names_unknown_actions_that_another_client_has_saved(me: Workstation) -> None:
     iam, typo = me.client("iam"), {"Effect": "Deny", "Action": "secretsmanager:GetSecretValeu", "Resource": "*"}
     iam.attach_user_policy(UserName="dave", PolicyArn="arn:aws:iam::aws:policy/ReadOnlyAccess")

@@ -56,6 +56,7 @@ def test_a_new_permission_gets_no_advice_and_an_old_one_beside_it_does(me: Works
     assert "The audit log reaches back only to" in script and not re.search("^strongroom", script, re.MULTILINE)
 
 
+@pytest.mark.long
 def test_a_permission_in_another_region_is_dated_too(me: Workstation) -> None:
     me.environment["AWS_REGION"] = "eu-west-1"
     run(me, "user add app", "allow app --secret old --future")
@@ -101,6 +102,7 @@ def test_a_permission_that_only_became_usable_in_the_period_gets_no_advice(me: W
         assert withheld[permission].startswith(reason)
 
 
+@pytest.mark.long
 def test_a_new_secret_keeps_a_prefix_unless_that_has_long_been_unused(me: Workstation) -> None:
     run(me, "user add app", "secret put used/old", "secret put idle/old")
     run(me, "allow app --secret used/* --secret idle/* --secret empty/* --future")
@@ -128,6 +130,7 @@ def test_advice_spares_the_key_to_which_an_alias_moves_before_it_runs(me: Workst
     assert sorted(levels) == [*((False, level) for level in left), (True, "use")]
 
 
+@pytest.mark.long
 def test_the_key_to_which_a_secret_has_moved_gets_no_advice(me: Workstation) -> None:
     secrets, reading = me.client("secretsmanager"), policy(allow("secretsmanager:GetSecretValue"))
     run(me, "user add app", *(f"key create --alias {name}" for name in ("old", "new", "idle")))

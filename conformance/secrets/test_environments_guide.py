@@ -201,6 +201,7 @@ def test_a_reader_that_the_command_cannot_examine_gets_no_mask(job: Job) -> None
     assert "not masked" in noted and "unshown" not in noted
 
 
+@pytest.mark.long
 def test_a_job_that_cannot_sign_in_learns_why(job: Job, github: GitHub, monkeypatch: pytest.MonkeyPatch) -> None:
     for changes, cause in [
         ({"ACTIONS_ID_TOKEN_REQUEST_URL": "", "ACTIONS_ID_TOKEN_REQUEST_TOKEN": ""}, "`id-token: write`"),

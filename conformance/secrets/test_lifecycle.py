@@ -78,6 +78,7 @@ def test_managed_external_secrets_are_refused(secrets: Client) -> None:
         ),
     ],
 )
+@pytest.mark.long
 def test_a_password_uses_its_whole_alphabet(secrets: Client, options: dict[str, object], alphabet: str) -> None:
     password = secrets.get_random_password(PasswordLength=4096, **options)["RandomPassword"]
     assert (len(password), set(password)) == (4096, set(alphabet))

@@ -53,6 +53,7 @@ def names(secrets: Client, **request: object) -> list[str]:
     ],
     ids=str,
 )
+@pytest.mark.long
 def test_filters(filled: Client, filters: dict[str, list[str]], expected: list[str]) -> None:
     request = [{"Key": key, "Values": values} for key, values in filters.items()]
     assert names(filled, Filters=request, SortOrder="asc") == expected

@@ -54,6 +54,7 @@ def test_a_replica_follows_its_primary(secrets: Client, remote: Client, arn: str
 
 
 @pytest.mark.parametrize("is_old_key_disabled", [False, True])
+@pytest.mark.long
 def test_a_replica_changes_its_own_key(
     secrets: Client, remote: Client, account: str, is_old_key_disabled: bool
 ) -> None:

@@ -37,6 +37,7 @@ def test_concurrent_writers_lose_no_field(me: Workstation, name: str) -> None:
     assert sorted(labels) == ["AWSCURRENT", "AWSPREVIOUS"]
 
 
+@pytest.mark.long
 def test_put_warns_before_it_drops_fields(me: Workstation) -> None:
     assert me.converse("secret put db", ("Value: ", "typed\n"), ("[y/N] ", "n\n"))[0] == 1
     assert "hunter2" not in me.refused("secret put db --field password=hunter2", b"x")
@@ -97,6 +98,7 @@ def test_edit_loses_neither_of_two_changes(me: Workstation) -> None:
     assert me.run("secret get db --field user") == b"mine"
 
 
+@pytest.mark.long
 def test_versions_marks_those_that_were_never_current(me: Workstation) -> None:
     def unused(options: str = "") -> list[str]:
         rows = me.run(f"secret versions db {options}").decode().splitlines()

@@ -134,6 +134,7 @@ def test_run_starts_nothing_with_a_missing_secret_or_a_protected_variable(me: Wo
     assert list(me.folder.iterdir()) == []
 
 
+@pytest.mark.long
 def test_overrides_replace_other_variables_and_the_last_one_wins(me: Workstation) -> None:
     me.run("secret put base", b'{"A": "base", "B": "base"}')
     me.run("secret put one", b'{"B": "one", "C": "one"}')
@@ -164,6 +165,7 @@ def test_run_keeps_the_process_its_signals_and_its_status(me: Workstation) -> No
     assert me.run(f"run -s a -- {state}") == subprocess.check_output(state.split())
 
 
+@pytest.mark.long
 def test_an_import_names_references_and_skips_empty_values(me: Workstation) -> None:
     me.write(".env", 'A=hunter2\nURL=db:${A}\nAPI_KEY=\nB="$A"\nhunter2=\n')
     status, output, notes = me.attempt("secret import .env")

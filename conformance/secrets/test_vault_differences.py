@@ -272,6 +272,7 @@ def spring_vault(call: Transcript) -> None:
 
 
 @pytest.mark.parametrize("client", [external_secrets, spring_vault])
+@pytest.mark.long
 def test_the_calls_of_a_client(bao: Client, ours: Client, client: Callable[[Transcript], None]) -> None:
     assert differences(client, ours, bao) == []
 

@@ -178,7 +178,7 @@ def patch_and_hash(call: Transcript) -> None:
     [
         encrypt_and_rotate,
         pytest.param(derive_in_batches, marks=pytest.mark.long),
-        sign_and_verify,
+        pytest.param(sign_and_verify, marks=pytest.mark.long),
         delete_and_undelete,
         pytest.param(prune_and_destroy, marks=pytest.mark.long),
         pytest.param(patch_and_hash, marks=pytest.mark.long),
@@ -224,6 +224,7 @@ def test_what_is_lacking_is_refused_and_creates_nothing(ours: Client) -> None:
     assert send(ours, "LIST transit/keys") == (404, [])
 
 
+@pytest.mark.long
 def test_unknown_parameters_get_the_warnings_of_openbao(bao: Client, ours: Client) -> None:
     def ask(client: Client, line: str, body: Any) -> tuple[int, object]:  # noqa: ANN401 (JSON)
         method, path = line.split()
