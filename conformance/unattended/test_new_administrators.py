@@ -70,7 +70,8 @@ class Team:
 
 @pytest.fixture
 def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
-    with harms.stopped(tmp_path_factory.mktemp("h")) as site:
+    # Each undo takes away a role that `app` has just assumed, which is reported as `unusable`.
+    with harms.stopped(tmp_path_factory.mktemp("h"), 'events = ["destroyed", "reachable"]') as site:
         site.server.settings["quotas.iam"] = {"users": 10_000, "roles": 10_000}
         site.server.configure()
         site.server.start()

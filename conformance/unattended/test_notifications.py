@@ -60,11 +60,12 @@ def administrator(server: Node, name: str) -> Json:
     return dict(iam.create_access_key(UserName=name)["AccessKey"])
 
 
-def undo(server: Node, message: Json, caller: Json | None = None, status: int = 0, **more: str) -> None:
+def undo(server: Node, message: Json, caller: Json | None = None, status: int = 0, **more: str) -> str:
     keys = caller or server.nodes.root
     variables = {"AWS_ACCESS_KEY_ID": keys["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": keys["SecretAccessKey"]}
-    script = f'aws() {{ {shlex.quote(str(AWS))} "$@"; }}; {message["Undo"]}'
-    server.run("sh", "-c", script, status=status, AWS_ENDPOINT_URL=server.endpoint, **variables, **more)
+    programs = {"aws": str(AWS), "strongroom": server.program}
+    script = "".join(f'{name}() {{ {shlex.quote(path)} "$@"; }}; ' for name, path in programs.items()) + message["Undo"]
+    return str(server.run("sh", "-c", script, status=status, AWS_ENDPOINT_URL=server.endpoint, **variables, **more))
 
 
 def test_a_deletion_names_its_person_and_outlasts_an_outage_and_a_crash(server: Node, webhook: Webhook) -> None:
@@ -430,7 +431,7 @@ def test_an_abandoned_event_stays_a_condition_across_a_success_and_a_restart(ser
     server.stop()
     server.start()
     condition = server.reports("webhook_delivery_failing", "HTTP status 400")
-    listed = server.command(*json.dumps(condition).split("`")[1].split()[1:])
+    listed = undo(server, {"Undo": json.dumps(condition).split("`")[1]})
     assert "DisableKey" in listed and "ScheduleKeyDeletion" in listed
     assert len({post.message["Id"] for post in webhook.posts}) == len(keys)
 

@@ -351,6 +351,8 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site.causes(
         "unusable", f"user/far can no longer call {READ}", close, lambda: reader.get_secret_value(SecretId="db")
     )
+    # The undo restores the share.
+    site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", lambda: None)
 
 
 def test_a_revoked_grant_takes_access(world: World) -> None:
