@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.twofactor.totp import TOTP
 from playwright.sync_api import expect
 
 
+@pytest.mark.long
 def test_a_new_user_gets_a_key_with_the_keyboard_and_loses_it(console: Console, account: Account) -> None:
     console.sign_in(account.root, "users")
     tab_to(console, console.button("Create user"), "Enter")

@@ -55,6 +55,7 @@ def test_a_key_has_one_table_with_every_route(console: Console, example: Example
     expect(console.field("Resource")).to_have_value(example.describe(example.orders)["Arn"])
 
 
+@pytest.mark.long
 def test_all_responses_are_sorted_and_searched_together(console: Console, account: Account) -> None:
     key = account.key("orders")
     account.iam.create_group(GroupName="staff")
@@ -75,6 +76,7 @@ def test_all_responses_are_sorted_and_searched_together(console: Console, accoun
     expect(console.main).to_contain_text(f"Nothing matches “{MARKUP}”")
 
 
+@pytest.mark.long
 def test_a_failure_is_no_empty_table(console: Console, account: Account) -> None:
     key = account.key("orders")
     console.sign_in(account.root)
@@ -100,6 +102,7 @@ def test_single_operations_and_conditional_grants_count_as_access(console: Conso
     expect(row(console, "stamper").locator("td").nth(1)).to_have_text("GenerateMac")
 
 
+@pytest.mark.long
 def test_principals_that_are_not_evaluated_are_still_listed(console: Console, account: Account) -> None:
     account.role("batch")
     sessions = [f"arn:aws:sts::{account.id}:{name}" for name in ("assumed-role/batch/job", "federated-user/guest")]
@@ -134,6 +137,7 @@ def test_a_role_s_permission_is_removed_only_in_the_role_s_row(console: Console,
     expect(names(console)).to_have_text(["Root user"])
 
 
+@pytest.mark.long
 def test_a_replica_has_its_own_rows_buttons_and_events(console: Console, account: Account) -> None:
     key, erin = account.key("orders", MultiRegion=True), account.user("erin")
     replica = account.kms.replicate_key(KeyId=key, ReplicaRegion=REPLICA_REGION)["ReplicaKeyMetadata"]["Arn"]
@@ -163,6 +167,7 @@ def test_a_replica_has_its_own_rows_buttons_and_events(console: Console, account
     expect(console.rows("Events").filter(has_text="user/erin").filter(has_text="Success")).to_contain_text("Encrypt")
 
 
+@pytest.mark.long
 def test_a_reviewer_is_offered_no_change_of_access(console: Console, account: Account) -> None:
     key = account.key("orders")
     account.user("erin")
@@ -178,6 +183,7 @@ def test_a_reviewer_is_offered_no_change_of_access(console: Console, account: Ac
     expect(console.page.get_by_role("tab", name="Access")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_a_change_of_access_is_offered_only_with_its_permissions_in_iam(console: Console, account: Account) -> None:
     key, erin = account.key("orders"), account.user("erin")
     account.user("frank")
@@ -205,6 +211,7 @@ def test_a_change_of_access_is_offered_only_with_its_permissions_in_iam(console:
         ("parameters/%2Forders", "Parameter actions", "ssm:DeleteParameter", "Delete parameter"),
     ],
 )
+@pytest.mark.long
 def test_a_page_offers_only_the_changes_that_are_allowed(
     console: Console, account: Account, view: str, menu: str, action: str, item: str
 ) -> None:
@@ -226,6 +233,7 @@ def test_a_page_offers_only_the_changes_that_are_allowed(
 
 
 @pytest.mark.parametrize("kind", ["role", "federated"])
+@pytest.mark.long
 def test_a_session_is_offered_what_its_session_policy_leaves(console: Console, account: Account, kind: str) -> None:
     key, sts = account.key("orders"), account.client("sts", account.user("alice", allow("*")))
     limit = policy(allow("*"), deny("kms:DisableKey"))

@@ -78,6 +78,7 @@ def run(account: Account, caller: Json, command: str, status: int = 1) -> str:
     return re.sub(TIME, "TIME", done.stderr if status else done.stdout)
 
 
+@pytest.mark.long
 def test_the_console_and_the_commands_say_that_a_share_has_ended_or_is_elsewhere(
     console: Console, account: Account, lead: AccessApi
 ) -> None:
@@ -192,6 +193,7 @@ def test_an_ended_session_says_to_sign_in_again(console: Console, account: Accou
     expect(console.alert).to_contain_text("Sign in again")
 
 
+@pytest.mark.long
 def test_an_owner_sees_and_removes_a_share_that_is_blocked_now(
     console: Console, account: Account, lead: AccessApi
 ) -> None:
@@ -215,6 +217,7 @@ def test_an_owner_sees_and_removes_a_share_that_is_blocked_now(
 
 
 @pytest.mark.usefixtures("lead")
+@pytest.mark.long
 def test_an_auditor_gets_the_rows_of_what_it_may_read(console: Console, account: Account) -> None:
     auditor = account.user("auditor")
     account.iam.attach_user_policy(UserName="auditor", PolicyArn="arn:aws:iam::aws:policy/SecurityAudit")
@@ -235,6 +238,7 @@ def test_an_auditor_gets_the_rows_of_what_it_may_read(console: Console, account:
     assert "keeper" not in answer and "The list omits each key" in answer
 
 
+@pytest.mark.long
 def test_an_auditor_gets_the_rows_of_replicas_in_the_regions_that_it_may_review(
     console: Console, account: Account
 ) -> None:
@@ -255,6 +259,7 @@ def test_an_auditor_gets_the_rows_of_replicas_in_the_regions_that_it_may_review(
     expect(console.main).to_contain_text(f"you lack kms:GetKeyPolicy in {AWAY}")
 
 
+@pytest.mark.long
 def test_no_policy_is_blamed_for_a_rule_of_the_service(console: Console, account: Account) -> None:
     account.client("secretsmanager").create_secret(Name="shop/db", SecretString="x")
     console.sign_in(account.user("erin", allow("*")), "secrets/shop%2Fdb?tab=rotation")
@@ -265,6 +270,7 @@ def test_no_policy_is_blamed_for_a_rule_of_the_service(console: Console, account
     expect(console.alert).not_to_contain_text("Ask an administrator")
 
 
+@pytest.mark.long
 def test_a_deleted_secret_stays_listed_with_the_end_of_its_recovery_window(
     console: Console, account: Account, lead: AccessApi
 ) -> None:

@@ -18,11 +18,12 @@ from cluster import ZONES, Cluster, until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, allow, deny, policy
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from key_stores import Store, add_kmsuser, cluster_settings
 from managed import Managed
 from named_events import EMAIL, LOCAL, SESSION, SUBJECT, TENANT, NamedEvents, search
 from pages import ROOT
 from playwright.sync_api import expect
+
+from key_stores import Store, add_kmsuser, cluster_settings
 
 OPTIONS = ["--oidc", str(ROOT / "conformance/support/oidc.toml")]
 
@@ -163,6 +164,7 @@ def test_a_name_that_is_not_logged_differs_from_one_without_matching_events(even
         assert events.export(*source, "--key=db/main", "--outcome=denied") == (set(), "")
 
 
+@pytest.mark.long
 def test_a_principal_without_calls_differs_from_one_without_matching_events(events: NamedEvents) -> None:
     for source in ([], [LOCAL]):
         for name in ("anie", f"arn:aws:iam::{events.account.id}:user/anie"):

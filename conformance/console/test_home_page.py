@@ -82,6 +82,7 @@ def test_an_unreadable_section_is_never_all_clear(console: Console, account: Acc
     check_accessible(console)
 
 
+@pytest.mark.long
 def test_the_earliest_deletion_is_first_among_many_and_no_other_key_is_listed(
     console: Console, account: Account
 ) -> None:
@@ -108,6 +109,7 @@ def test_the_earliest_deletion_is_first_among_many_and_no_other_key_is_listed(
     assert account.access.search_events(Outcome="denied")["Events"] == []
 
 
+@pytest.mark.long
 def test_a_list_of_conditions_says_if_it_may_be_cut_off(console: Console) -> None:
     assert console.page.evaluate(OMISSION, CONDITIONS_MAX - 1) == ""
     assert "only the first 100" in console.page.evaluate(OMISSION, CONDITIONS_MAX)

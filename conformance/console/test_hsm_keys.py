@@ -149,6 +149,7 @@ def test_the_console_pages_through_the_keys_and_shows_the_gap(site: Site, page: 
     expect(page.main).to_contain_text(re.compile(f"Exported events.csv..*{note}"))
 
 
+@pytest.mark.long
 def test_the_console_sends_no_request_that_is_denied(site: Site, page: Console) -> None:
     viewer = site.account.user("viewer", allow("cloudhsm:Describe*", "cloudwatch:*"))
     page.sign_in(viewer, f"clusters/{site.cluster.id}?tab=keys")
@@ -156,6 +157,7 @@ def test_the_console_sends_no_request_that_is_denied(site: Site, page: Console) 
     assert site.account.access.search_events(Principal="viewer", Operations=["ListHsmKeys"])["Events"] == []
 
 
+@pytest.mark.long
 def test_the_console_shows_a_failure_instead_of_an_empty_list(site: Site, page: Console) -> None:
     without_hsms = Cluster(site.account.server)
     try:

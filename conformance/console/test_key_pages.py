@@ -56,6 +56,7 @@ def test_go_to_needs_no_permission_to_list(console: Console, account: Account) -
     assert console.page.url.endswith("#/us-west-2/home")
 
 
+@pytest.mark.long
 def test_the_command_shown_makes_the_same_change(console: Console, account: Account) -> None:
     key = account.key("orders")
     console.sign_in(account.root, f"keys/{key}")
@@ -108,6 +109,7 @@ def test_an_aws_managed_key_has_no_changes(console: Console, example: Example) -
         )
 
 
+@pytest.mark.long
 def test_aliases_tags_and_grants(console: Console, account: Account) -> None:
     key, user = account.key("orders", Tags=[{"TagKey": "old", "TagValue": "1"}]), account.user("bob")
     console.sign_in(account.root, f"keys/{key}?tab=aliases")
@@ -137,6 +139,7 @@ def test_aliases_tags_and_grants(console: Console, account: Account) -> None:
     refused(encrypt, "AccessDeniedException", **request, EncryptionContext={"app": "shop"})
 
 
+@pytest.mark.long
 def test_rotation(console: Console, account: Account) -> None:
     key = account.key("orders")
     console.sign_in(account.root, f"keys/{key}?tab=rotation")
@@ -162,6 +165,7 @@ def test_rotation(console: Console, account: Account) -> None:
     assert len(account.kms.list_key_rotations(KeyId=key)["Rotations"]) == 2
 
 
+@pytest.mark.long
 def test_the_policy_form_shows_the_difference_before_it_saves(console: Console, account: Account) -> None:
     key, user = account.key("orders"), account.user("bob")
     console.sign_in(account.root, f"keys/{key}/policy")
@@ -203,6 +207,7 @@ def test_the_policy_editor_keeps_an_invalid_policy_and_reports_a_concurrent_chan
 
 
 @pytest.mark.parametrize("spec", ["SYMMETRIC_DEFAULT", pytest.param("ECC_NIST_P256", marks=pytest.mark.long)])
+@pytest.mark.long
 def test_import_with_the_commands_on_the_page(console: Console, account: Account, tmp_path: Path, spec: str) -> None:
     usage = "ENCRYPT_DECRYPT" if spec == "SYMMETRIC_DEFAULT" else "SIGN_VERIFY"
     key = account.key("imported", Origin="EXTERNAL", KeySpec=spec, KeyUsage=usage)
@@ -290,6 +295,7 @@ def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, e
     expect(console.value("Last use")).to_have_text("Unknown")
 
 
+@pytest.mark.long
 def test_every_state_of_a_key_shows_its_dependents_and_each_service(console: Console, account: Account) -> None:
     key, s3, bucket = account.key("orders"), account.client("s3"), f"orders-{account.id}"
     s3.create_bucket(Bucket=bucket)

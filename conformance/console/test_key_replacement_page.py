@@ -1,5 +1,6 @@
 """Replacing a key: the plan, its obstacles, and work that is interrupted."""
 
+import pytest
 from console_page import Console
 from console_page import check_accessible_in_light_and_dark_and_narrow as check_accessible
 from console_server import Account, allow, deny, policy
@@ -79,6 +80,7 @@ def test_an_obstacle_blocks_the_start_and_a_later_one_is_no_success(console: Con
     expect(console.main.locator(".notice.success")).to_have_count(0)
 
 
+@pytest.mark.long
 def test_a_hanging_or_lost_response_is_neither_a_plan_nor_a_success(console: Console, account: Account) -> None:
     former = key_with_secret(account)
     console.sign_in(account.root, f"keys/{former}/replace")

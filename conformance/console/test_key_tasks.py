@@ -125,6 +125,7 @@ def test_removing_deleted_principals_changes_nobody_s_access(console: Console, a
     assert (disable["Effect"], disable["Principal"]) == ("Deny", "*")
 
 
+@pytest.mark.long
 def test_the_policy_form_marks_a_deleted_key_user(console: Console, account: Account) -> None:
     key, user = account.key("orders"), account.user("bob")
     console.sign_in(account.root, f"keys/{key}/policy")

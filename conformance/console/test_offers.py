@@ -32,7 +32,7 @@ class Person:
     permissions: list[tuple[str, str, str]] = field(default_factory=list)
 
 
-# Those with a managed policy can open dozens of pages, so their tours are long.
+# A tour opens every page that the person can reach, so all but the key user's are long.
 PEOPLE = {
     "administrator": Person({"Create user", "Add widget", "Give access", "Rotate now"}, "AdministratorAccess"),
     "auditor": Person({"Export CSV", "View"}, "SecurityAudit"),
@@ -117,7 +117,7 @@ def denials(account: Account) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    "kind", [pytest.param(kind, marks=pytest.mark.long if PEOPLE[kind].managed_policy else ()) for kind in PEOPLE]
+    "kind", [pytest.param(kind, marks=() if kind == "key user" else pytest.mark.long) for kind in PEOPLE]
 )
 @pytest.mark.timeout(600)
 def test_every_linked_page_opens_and_every_button_works(console: Console, account: Account, kind: str) -> None:
@@ -160,6 +160,7 @@ def test_a_writer_edits_a_parameter_without_listing_and_keeps_its_settings(conso
     assert denials(account) == []
 
 
+@pytest.mark.long
 def test_a_closed_part_causes_no_denial_and_opens_once_it_is_allowed(console: Console, account: Account) -> None:
     account.client("s3").create_bucket(Bucket=f"files-{account.id}")
     here = {"StringEquals": {"aws:RequestedRegion": "us-east-1"}}

@@ -63,9 +63,25 @@ def check_nothing_denied(console: Console, account: Account) -> None:
     ("kind", "name", "level", "view", "offered"),
     [
         ("secret", "billing/*", "write", FOLDER, ["Read", "Read and write"]),
-        ("parameter", "/billing/*", "read", "shared/%2Fbilling%2F*?type=parameter", ["Read"]),
-        ("parameter", "/billing/*", "write", "parameters/%2Fbilling%2Furl", ["Read", "Read and write"]),
-        ("key", "billing", "use", "keys/alias%2Fbilling", ["Use", "Encrypt only", "Decrypt only"]),
+        pytest.param(
+            "parameter", "/billing/*", "read", "shared/%2Fbilling%2F*?type=parameter", ["Read"], marks=pytest.mark.long
+        ),
+        pytest.param(
+            "parameter",
+            "/billing/*",
+            "write",
+            "parameters/%2Fbilling%2Furl",
+            ["Read", "Read and write"],
+            marks=pytest.mark.long,
+        ),
+        pytest.param(
+            "key",
+            "billing",
+            "use",
+            "keys/alias%2Fbilling",
+            ["Use", "Encrypt only", "Decrypt only"],
+            marks=pytest.mark.long,
+        ),
     ],
 )
 def test_an_owner_gives_reviews_and_removes_without_a_denied_call(
@@ -105,6 +121,7 @@ def test_an_owner_gives_reviews_and_removes_without_a_denied_call(
     check_nothing_denied(console, account)
 
 
+@pytest.mark.long
 def test_an_owner_is_offered_only_what_an_administrator_gave_and_for_no_longer(
     console: Console, account: Account, lead: Json
 ) -> None:
@@ -173,7 +190,9 @@ def test_an_owner_who_cannot_use_a_resource_can_neither_give_nor_remove_access(
     expect(row(console, "user/erin").get_by_role("button", name="Remove")).to_have_count(0)
 
 
-@pytest.mark.parametrize("way", ["revoke", "delete", "policy"])
+@pytest.mark.parametrize(
+    "way", [pytest.param("revoke", marks=pytest.mark.long), "delete", pytest.param("policy", marks=pytest.mark.long)]
+)
 def test_an_ownership_ends_only_with_a_choice_about_its_shares(
     console: Console, account: Account, lead: Json, way: str, tmp_path: Path
 ) -> None:
@@ -221,6 +240,7 @@ def test_an_ownership_ends_only_with_a_choice_about_its_shares(
         refused(read, "AccessDeniedException", SecretId="billing/db")
 
 
+@pytest.mark.long
 def test_a_user_s_page_shows_the_findings_of_the_server_s_review(
     console: Console, account: Account, lead: Json, tmp_path: Path
 ) -> None:

@@ -10,6 +10,7 @@ from console_server import Account, allow, policy
 from playwright.sync_api import expect
 
 
+@pytest.mark.long
 def test_a_denied_call_links_to_its_explanation(console: Console, example: Example) -> None:
     console.sign_in(example.root, "audit")
     console.field("Principal").fill("dave")
@@ -117,12 +118,14 @@ def test_a_secret_is_read_only_on_request_and_hidden_again(console: Console, acc
     assert "hunter2" not in console.page.content()
 
 
+@pytest.mark.long
 def test_a_secret_can_be_revealed_without_permission_to_list_or_describe(console: Console, example: Example) -> None:
     console.sign_in(example.reader, "secrets/ci%2Fdeploy-token")
     console.button("Reveal").click()
     expect(console.page.get_by_role("group", name="secret value")).to_have_text("AP8=")
 
 
+@pytest.mark.long
 def test_policies_and_public_buckets_are_shown(console: Console, example: Example) -> None:
     console.sign_in(example.root, "users/dave")
     console.click("inline policy")

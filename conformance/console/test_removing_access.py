@@ -65,6 +65,7 @@ def test_one_dialog_deletes_a_user_with_every_attachment_and_role_session(consol
         refused(kms.list_keys, "UnrecognizedClientException")
 
 
+@pytest.mark.long
 def test_a_user_s_deletion_is_refused_as_a_whole_or_says_what_was_done(console: Console, account: Account) -> None:
     bob = account.user("bob", allow("*"))
     account.iam.create_group(GroupName="staff")
@@ -96,6 +97,7 @@ def test_a_user_s_deletion_is_refused_as_a_whole_or_says_what_was_done(console: 
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
 
+@pytest.mark.long
 def test_the_permissions_of_iam_are_enough_to_delete_a_user(console: Console, account: Account) -> None:
     bob, role = account.user("bob", allow("kms:*", "sts:*")), account.role("deploy", allow("kms:*"))
     session = account.client("sts", bob).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"]
@@ -123,6 +125,7 @@ def test_a_user_without_policies_is_deleted_without_actions_on_policies(
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
 
+@pytest.mark.long
 def test_an_mfa_device_that_outlives_its_user_is_reported(console: Console, account: Account) -> None:
     account.user("bob")
     attach_everything(account.iam, "bob")
@@ -209,7 +212,17 @@ def test_no_step_of_a_role_s_deletion_gives_back_a_right(console: Console, accou
     check_denied()
 
 
-@pytest.mark.parametrize("change", ["key", "group", "policy", "managed", "trust", "role"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        "key",
+        pytest.param("group", marks=pytest.mark.long),
+        pytest.param("policy", marks=pytest.mark.long),
+        pytest.param("managed", marks=pytest.mark.long),
+        pytest.param("trust", marks=pytest.mark.long),
+        "role",
+    ],
+)
 def test_a_change_ends_the_sessions_that_derive_from_it(console: Console, account: Account, change: str) -> None:
     def assume(caller: dict[str, str], role: str) -> dict[str, str]:
         return dict(account.client("sts", caller).assume_role(RoleArn=role, RoleSessionName="job")["Credentials"])

@@ -81,6 +81,7 @@ def shown_lists(console: Console) -> tuple[Rows, Rows]:
 
 
 @pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.long)])
+@pytest.mark.long
 def test_both_list_what_a_user_left_behind_at_once_and_later(
     console: Console, account: Account, tmp_path: Path, seed: int
 ) -> None:
@@ -116,6 +117,7 @@ def test_both_list_what_a_user_left_behind_at_once_and_later(
     expect(console.main).to_contain_text(warning)
 
 
+@pytest.mark.long
 def test_the_lists_name_a_region_that_the_caller_may_not_search(account: Account, tmp_path: Path) -> None:
     dave = account.user("dave", allow("*"))
     account.client("secretsmanager", dave, "eu-west-1").create_secret(Name="far", SecretString="x")
@@ -208,6 +210,7 @@ def test_the_last_administrator_revokes_a_key_only_by_saying_that_it_has_leaked(
         pytest.param("group remove leads --yes", "groups/leads", ["Delete group"], marks=pytest.mark.long),
     ],
 )
+@pytest.mark.long
 def test_both_ask_what_becomes_of_an_owner_s_shares(
     console: Console, account: Account, tmp_path: Path, command: str, view: str, buttons: list[str]
 ) -> None:

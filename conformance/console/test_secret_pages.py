@@ -113,6 +113,7 @@ def test_another_person_s_version_is_shown_before_it_is_replaced(console: Consol
     assert value(secrets, "database") == "mine"
 
 
+@pytest.mark.long
 def test_roll_back_delete_and_restore(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     first = secrets.create_secret(Name="database", SecretString="first")["VersionId"]

@@ -123,6 +123,7 @@ def test_only_the_input_that_was_reviewed_is_saved(console: Console, account: Ac
         check_unreadable(account, user, "database")
 
 
+@pytest.mark.long
 def test_a_shared_folder_shows_its_names_and_no_others(browser: Browser, console: Console, account: Account) -> None:
     add_secrets(account, "shop/db", "shop/prod/token", "shopping/db")
     account.client("ssm").put_parameter(Name="/shop/url", Value="https://shop.example", Type="String")
@@ -176,6 +177,7 @@ def test_go_to_offers_only_those_parameters_of_a_shared_folder_that_exist(consol
 
 
 @pytest.mark.parametrize("kind", ["user", "federated"])
+@pytest.mark.long
 def test_a_session_without_mfa_gets_a_home_without_denials(console: Console, account: Account, kind: str) -> None:
     add_secrets(account, "shop/db", "shop/token", "other")
     sts = account.client("sts", account.user("erin", allow("sts:*", "iam:*", "strongroom:*")))
@@ -198,6 +200,7 @@ def test_a_session_without_mfa_gets_a_home_without_denials(console: Console, acc
     assert denials(account) == []
 
 
+@pytest.mark.long
 def test_a_user_s_page_marks_unused_permissions_and_says_what_remains(console: Console, account: Account) -> None:
     add_secrets(account, "used", "idle")
     account.key("orders")
@@ -227,6 +230,7 @@ def test_a_user_s_page_marks_unused_permissions_and_says_what_remains(console: C
     expect(console.rows("Permissions").filter(has_text="Unknown")).to_have_count(3)
 
 
+@pytest.mark.long
 def test_a_role_s_sessions_count_as_its_use(console: Console, account: Account) -> None:
     add_secrets(account, "used", "idle")
     sts, role = account.client("sts", account.user("erin", allow("sts:AssumeRole"))), account.role("batch")

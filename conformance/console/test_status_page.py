@@ -15,11 +15,12 @@ from console_page import check_accessible_in_light_and_dark_and_narrow as check_
 from console_server import allow, policy
 from deployment import eventually
 from journal_site import Site, journal, new_key, wait
-from nodes import ACCOUNT, Node, credentials_in
 from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
 from second_site import serving
 from standbys import create_standby
+
+from nodes import ACCOUNT, Node, credentials_in
 
 # The parts that change from one second to the next.
 AGES = re.compile(r"just now|\d+ \w+ ago")
@@ -212,6 +213,7 @@ def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Brow
         expect(console.rows("Conditions").filter(has_text="ca_expiring")).to_have_count(1)
 
 
+@pytest.mark.long
 def test_the_page_shows_the_lines_of_the_command(browser: Browser, site: Site, tmp_path: Path) -> None:
     server = site.begin(add_console(site.single("a")))
     wait(server, lambda: "only here  every key" in server.command("status"))
@@ -230,6 +232,7 @@ def test_the_page_shows_the_lines_of_the_command(browser: Browser, site: Site, t
         check_accessible(console)
 
 
+@pytest.mark.long
 def test_a_revocation_without_a_copy_is_shown_as_a_failure(browser: Browser, site: Site) -> None:
     main = site.begin(add_console(site.single("a")))
     key = new_key(main).split("/")[-1]
@@ -243,6 +246,7 @@ def test_a_revocation_without_a_copy_is_shown_as_a_failure(browser: Browser, sit
         expect(failure).to_be_visible()
 
 
+@pytest.mark.long
 def test_a_next_step_names_options_only_in_a_block_with_the_whole_command(console: Console) -> None:
     script = """async (steps) => {
       const main = document.querySelector("script[type=module]").src;

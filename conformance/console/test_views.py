@@ -75,6 +75,7 @@ def test_a_user_with_few_permissions_sees_the_rest(reader: Console, example: Exa
 
 
 @typical_views_for_a_change
+@pytest.mark.long
 def test_a_user_without_permissions_learns_which_one_is_missing(nobody: Console, example: Example, name: str) -> None:
     view = VIEWS[name]
     nobody.open(view.of(example))
