@@ -5,6 +5,7 @@ import pathlib
 import subprocess
 import sys
 
+import pytest
 from pages import ROOT
 
 FAILING = """
@@ -17,6 +18,7 @@ def test_fails():
 """
 
 
+@pytest.mark.long
 def test_a_failed_test_leaves_no_server_behind(tmp_path: pathlib.Path) -> None:
     (tmp_path / "test_failing.py").write_text(FAILING)
     command = [sys.executable, "-m", "pytest", "-c", str(ROOT / "conformance/pytest.ini"), "test_failing.py"]

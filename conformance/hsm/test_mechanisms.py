@@ -245,6 +245,7 @@ def test_rsa_keys_have_exactly_the_requested_size(user: Session) -> None:
     verifier.verify(user.run("Sign", mechanism(M.SHA256_RSA_PKCS), key, KEY), KEY, padding.PKCS1v15(), hashes.SHA256())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "number"),
     {
@@ -273,6 +274,7 @@ def test_a_digest_resumes_in_another_application(user: Session, officer: Session
         user.output("GetOperationState")
 
 
+@pytest.mark.long
 def test_java_verifies_none_with_rsa(token: Hsm) -> None:
     (token.folder / "Raw.java").write_text(JAVA)
     assert "verified true" in token.run("java", "Raw.java", token.module)

@@ -45,6 +45,7 @@ def java(hsm: Hsm) -> str:
     return str(configuration)
 
 
+@pytest.mark.long
 def test_opensc_finds_no_fault(hsm: Hsm) -> None:
     hsm.tool("--keypairgen", "--key-type", "rsa:2048", "--label", "rsa", "--id", "01")
     hsm.tool("--keypairgen", "--key-type", "EC:prime256v1", "--label", "ec", "--id", "02")

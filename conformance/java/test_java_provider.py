@@ -69,6 +69,7 @@ def test_program(hsm: Hsm, java: list[str], program: str) -> None:
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.long
 def test_50_000_operations_leak_nothing(empty_hsm: Hsm, java: list[str], fixed_heap: list[str]) -> None:
     subprocess.run([*java, *fixed_heap, "Leaks", "50000"], env=empty_hsm.environment(), check=True)
 

@@ -4,6 +4,7 @@ import pytest
 from command_line import CloudHsm
 
 
+@pytest.mark.long
 def test_an_application_encrypts_with_a_key_whose_management_needs_a_quorum(
     tmp_path_factory: pytest.TempPathFactory, java: list[str]
 ) -> None:

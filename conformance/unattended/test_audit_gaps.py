@@ -26,7 +26,7 @@ HARMS: dict[str, Callable[[pathlib.Path], object]] = {
     "remove the folder": lambda segment: shutil.rmtree(segment.parent),
     "rename the folder": lambda segment: segment.parent.rename(segment.parent.with_suffix(".old")),
 }
-QUICK = {"remove", "shorten", "remove the folder"}
+QUICK = {"remove"}
 
 
 @pytest.fixture
@@ -95,7 +95,15 @@ def test_a_lost_end_is_a_gap_until_it_is_accepted(server: AuditedServer, harm: s
     check_history_starts_after(server, loss)
 
 
-@pytest.mark.parametrize(("number", "harm"), [(1, "remove"), (1, "empty"), (2, "rename"), (2, "shorten")])
+@pytest.mark.parametrize(
+    ("number", "harm"),
+    [
+        pytest.param(1, "remove", marks=pytest.mark.long),
+        pytest.param(1, "empty", marks=pytest.mark.long),
+        (2, "rename"),
+        (2, "shorten"),
+    ],
+)
 def test_a_lost_closed_segment_is_a_gap_until_it_returns(server: AuditedServer, number: int, harm: str) -> None:
     for _ in range(number):
         server.call()
@@ -141,6 +149,7 @@ def test_an_accepted_gap_hides_no_other(server: AuditedServer) -> None:
     assert "no gap" in server.command("audit", "accept-gaps")
 
 
+@pytest.mark.long
 def test_a_removed_segment_makes_room_for_the_next_on_a_full_disk(tmp_path_factory: pytest.TempPathFactory) -> None:
     folder = tmp_path_factory.mktemp("g")
     with small_disk(folder / "disk", 96 << 20) as disk, AuditedServer(folder, disk) as server:

@@ -206,6 +206,7 @@ def report_text(server: Node) -> str:
     return "".join(page["Content"] for page in pages)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options", [[], ["--omit-audit-log"]])
 def test_searches_report_the_events_that_a_restore_lost(server: Node, options: list[str]) -> None:
     """Without a target, only the backup has the log."""
@@ -230,6 +231,7 @@ def test_searches_report_the_events_that_a_restore_lost(server: Node, options: l
     server.command("audit", "list", "--output=after", f"--from={later:%Y-%m-%dT%H:%M:%SZ}")
 
 
+@pytest.mark.long
 def test_only_a_manual_backup_includes_the_log(server: Node) -> None:
     server.start()
     backup = f"backups/{wait_for_backup(server, 1)['name']}"
@@ -240,6 +242,7 @@ def test_only_a_manual_backup_includes_the_log(server: Node) -> None:
     assert "audit log  omitted" in server.run(server.program, "backup", "verify", "small")
 
 
+@pytest.mark.long
 def test_a_missing_folder_is_announced_and_retried(server: Node, clock: MovedClock) -> None:
     backups, away = server.folder / "backups", server.folder / "away"
     server.start()
@@ -279,6 +282,7 @@ def test_a_full_disk_keeps_the_previous_backup(server: Node, clock: MovedClock) 
         wait_for_files(backups, 2)
 
 
+@pytest.mark.long
 def test_surplus_backups_make_room_for_the_next(server: Node, clock: MovedClock) -> None:
     backups = server.folder / "backups"
     with small_disk(backups, "1m"):
@@ -296,6 +300,7 @@ def test_surplus_backups_make_room_for_the_next(server: Node, clock: MovedClock)
         wait_for_files(backups, 3)
 
 
+@pytest.mark.long
 def test_what_a_kill_left_is_removed_at_the_next_start(server: Node) -> None:
     server.start()
     backup = server.folder / "backups" / wait_for_backup(server, 1)["name"]

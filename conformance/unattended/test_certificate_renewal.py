@@ -45,6 +45,7 @@ def test_renewal_is_announced_until_it_succeeds(server: DevServer) -> None:
     expect_failure(server.data, "RenewCertificate", "InvalidStateException")
 
 
+@pytest.mark.long
 def test_renewal_begins_60_days_ahead_and_needs_a_ca_that_lasts(
     tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -65,6 +65,7 @@ def test_only_loopback_is_served_without_tls_unless_that_is_allowed(server: Supe
     assert "--allow-plain-http" in server.attempt(server.program, *gateway).stderr
 
 
+@pytest.mark.long
 def test_the_check_passes_beside_a_running_server_and_warns_of_optional_folders(server: Supervised) -> None:
     server.set_up_with_auto_unseal()
     server.configure(SERVICE.format("s3.amazonaws.com", "s3.sock"))
@@ -119,6 +120,7 @@ def test_root_writes_nothing_among_the_files_of_another_user(server: Supervised)
     server.serve()
 
 
+@pytest.mark.long
 @needs_root
 def test_commands_find_the_configuration_of_the_package(server: Supervised) -> None:
     server.isolate_mounts()

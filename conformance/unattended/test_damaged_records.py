@@ -183,6 +183,7 @@ def test_backups_of_a_record_that_nobody_reads_displace_no_sound_one(tmp_path_fa
         assert server.log().index(repaired.name) < server.log().rindex(sound.name)
 
 
+@pytest.mark.long
 def test_known_damage_is_reported_after_every_restart(tmp_path_factory: pytest.TempPathFactory) -> None:
     with DevServer(tmp_path_factory.mktemp("u")).running() as server:
         secrets = server.connect("secretsmanager")
@@ -262,6 +263,7 @@ def test_a_damaged_trail_loses_no_event_and_delays_no_other(server: Server) -> N
     server.watch.wait_for_absence(DAMAGED)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("table", ["Secrets", "SecretValues", "SecretTimers"])
 def test_a_secret_is_deleted_once_its_records_are_repaired(server: Server, table: str) -> None:
     server.schedule_deletions(VICTIM)

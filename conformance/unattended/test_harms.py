@@ -97,6 +97,7 @@ def test_keys(site: Site) -> None:
     site.check_routes("kms")
 
 
+@pytest.mark.long
 def test_a_key_policy_is_judged_against_the_former_one(site: Site) -> None:
     kms, app = site.server.connect("kms"), site.server.connect("kms", new_user(site, "app"))
     management: Json = {"Effect": "Allow", "Principal": {"AWS": ACCOUNT}, "Resource": "*"}
@@ -130,6 +131,7 @@ def test_a_key_policy_is_judged_against_the_former_one(site: Site) -> None:
     site.shell(final["NextStep"].split("`")[1])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("means", ["identity policy", "grant"])
 def test_a_deny_for_the_user_of_a_key_is_reported(site: Site, means: str) -> None:
     kms = site.server.connect("kms")
@@ -148,6 +150,7 @@ def test_a_deny_for_the_user_of_a_key_is_reported(site: Site, means: str) -> Non
     )
 
 
+@pytest.mark.long
 def test_a_deny_is_reported_if_it_can_apply_to_a_recent_call(site: Site) -> None:
     kms, secrets = site.server.connect("kms"), site.server.connect("secretsmanager")
     key, own = kms.create_key()["KeyMetadata"]["Arn"], allow("kms:*", Principal={"AWS": ACCOUNT})
@@ -182,6 +185,7 @@ def test_a_deny_is_reported_if_it_can_apply_to_a_recent_call(site: Site) -> None
     )
 
 
+@pytest.mark.long
 def test_a_condition_that_no_request_meets_is_reported(site: Site) -> None:
     kms = site.server.connect("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]
@@ -199,6 +203,7 @@ def test_a_condition_that_no_request_meets_is_reported(site: Site) -> None:
         site.causes("unusable", key, save(*statements), lambda: kms.encrypt(KeyId=key, Plaintext=VALUE))
 
 
+@pytest.mark.long
 def test_only_an_outsider_who_gains_is_reported(site: Site) -> None:
     kms, third = site.server.connect("kms"), "777788889999"
     site.server.command("account", "create", "--id", third)
@@ -236,6 +241,7 @@ def test_only_an_outsider_who_gains_is_reported(site: Site) -> None:
     save()()
 
 
+@pytest.mark.long
 def test_the_vault_port(site: Site) -> None:
     vault, kms = vault_client(site), site.server.connect("kms")
     transit, kv = vault.secrets.transit, vault.secrets.kv.v2
@@ -283,6 +289,7 @@ def replicate_outside(site: Site) -> None:
     site.causes("reachable", f"to account {partner}", lambda: secrets.associate_cross_account_replica(**pair))
 
 
+@pytest.mark.long
 def test_secrets_and_parameters(site: Site) -> None:
     secrets, ssm = site.server.connect("secretsmanager"), site.server.connect("ssm")
     kms, own = site.server.connect("kms"), allow("kms:*", Principal={"AWS": ACCOUNT})
@@ -338,6 +345,7 @@ def test_secrets_and_parameters(site: Site) -> None:
     site.check_routes("ssm")
 
 
+@pytest.mark.long
 def test_identities(site: Site) -> None:
     iam = site.server.connect("iam")
     bob = site.server.connect("iam", new_user(site, "bob", "kms:*"))
@@ -410,6 +418,7 @@ def change_identity_providers(site: Site) -> None:
     site.causes("unusable", "was deleted", lambda: site.undo(created))
 
 
+@pytest.mark.long
 def test_the_commands_of_an_operator(site: Site) -> None:
     # The providers of the server belong to no account.
     site.server.stop()
@@ -429,6 +438,7 @@ def test_the_commands_of_an_operator(site: Site) -> None:
     site.check_routes("governance")
 
 
+@pytest.mark.long
 def test_kmip_objects(site: Site) -> None:
     socket = site.server.data / kmip_service.SOCKET
     database = kmip_service.Client.enroll(site.server.connect("iam"), socket, "db")
@@ -470,6 +480,7 @@ def test_kmip_objects(site: Site) -> None:
     site.check_routes("kmip")
 
 
+@pytest.mark.long
 def test_hsms(site: Site) -> None:
     cluster = Cluster(site.server)
     cluster.begin(("us-east-1a",))
@@ -514,6 +525,7 @@ def test_hsms(site: Site) -> None:
     site.check_routes("cloudhsm")
 
 
+@pytest.mark.long
 def test_certificates(site: Site) -> None:
     acm = site.server.connect("acm")
     root = Authority.root(site.server.connect("acm-pca"))
@@ -542,6 +554,7 @@ def test_certificates(site: Site) -> None:
     site.check_routes("certificates")
 
 
+@pytest.mark.long
 def test_alarms_and_trails(tmp_path_factory: pytest.TempPathFactory) -> None:
     with harms.stopped(tmp_path_factory.mktemp("h")) as site:
         site.server.settings["delivery"] = {"folder": "trails"}
@@ -572,6 +585,7 @@ def test_alarms_and_trails(tmp_path_factory: pytest.TempPathFactory) -> None:
         site.check_silence()
 
 
+@pytest.mark.long
 def test_buckets(site: Site, tmp_path: pathlib.Path) -> None:
     with Deployment(tmp_path) as deployment:
         store = deployment.store_options(deployment.dev("store"), ("test", "test"))

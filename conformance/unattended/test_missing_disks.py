@@ -16,7 +16,14 @@ def server() -> Iterator[Supervised]:
 
 
 @needs_root
-@pytest.mark.parametrize("evidence", ["no mount point", "fstab", "earlier use"])
+@pytest.mark.parametrize(
+    "evidence",
+    [
+        pytest.param("no mount point", marks=pytest.mark.long),
+        pytest.param("fstab", marks=pytest.mark.long),
+        "earlier use",
+    ],
+)
 def test_backups_and_trails_wait_for_their_disk(server: Supervised, evidence: str) -> None:
     def mount() -> None:
         server.run("sh", "-c", "mkdir -p disk && mount -t tmpfs none disk")

@@ -108,6 +108,7 @@ def test_lifting_a_deny_or_a_boundary(team: Team) -> None:
     team.promotes("user app can now", lambda: iam.delete_user_permissions_boundary(**app))
 
 
+@pytest.mark.long
 def test_tags_and_names_that_conditions_test(team: Team) -> None:
     iam, app, top = team.iam, {"UserName": "app"}, {"RoleName": "top"}
     tags = [{"Key": "team", "Value": "ops"}]
@@ -121,6 +122,7 @@ def test_tags_and_names_that_conditions_test(team: Team) -> None:
     team.promotes("user app2 can now", lambda: iam.update_user(**app, NewPath="/ops/", NewUserName="app2"))
 
 
+@pytest.mark.long
 def test_a_condition_that_changes(team: Team) -> None:
     def only_from(network: str) -> Call:
         return team.put("user app", "roles", allow(ASSUME, Condition={"IpAddress": {"aws:SourceIp": network}}))
@@ -133,6 +135,7 @@ def test_a_condition_that_changes(team: Team) -> None:
     team.site.causes("reachable", "user app can now", lambda: None)
 
 
+@pytest.mark.long
 def test_a_chain_of_roles(team: Team) -> None:
     iam, top = team.iam, {"RoleName": "top"}
     for role in ("hop", "middle"):
@@ -148,6 +151,7 @@ def test_a_chain_of_roles(team: Team) -> None:
     team.site.causes("reachable", "role middle, which", lambda: None)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("holder", ["user app", "group empty"])
 def test_a_policy_administers_if_it_can_extend_permissions(team: Team, holder: str) -> None:
     own = "arn:aws:iam::*:user/${aws:username}"

@@ -217,6 +217,7 @@ def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, we
     assert ACCOUNT not in json.dumps(accepted(webhook, "other"))
 
 
+@pytest.mark.long
 def test_the_loss_of_a_key_store_an_hsm_or_a_ca_is_a_default_event(server: Node, webhook: Webhook) -> None:
     server.start()
     kms, hsms, pca = (server.connect(name) for name in ("kms", "cloudhsmv2", "acm-pca"))
@@ -247,6 +248,7 @@ def test_the_loss_of_a_key_store_an_hsm_or_a_ca_is_a_default_event(server: Node,
     undo(server, wait_for(webhook, containing=ca["CertificateAuthorityArn"], Name="ca_deleted"))
 
 
+@pytest.mark.long
 def test_an_undo_removes_no_more_than_the_change(server: Node, webhook: Webhook) -> None:
     server.start()
     kms, iam = server.connect("kms"), server.connect("iam")
@@ -270,6 +272,7 @@ def test_an_undo_removes_no_more_than_the_change(server: Node, webhook: Webhook)
     assert sum("Undo" in message for message in accepted(webhook, containing=other, Name="key_disabled")) == 1
 
 
+@pytest.mark.long
 def test_deleted_material_an_hsm_lockout_and_a_restore_arrive(server: Node, webhook: Webhook) -> None:
     server.start()
     kms = server.connect("kms")
@@ -326,6 +329,7 @@ def watches(*pairs: tuple[str, str]) -> str:
     return "events = [" + ", ".join(f'{{ name = "{name}", resource = "{text}" }}' for name, text in pairs) + "]"
 
 
+@pytest.mark.long
 def test_a_watch_on_a_folder_sees_the_secrets_and_parameters_below_it(server: Node, webhook: Webhook) -> None:
     by_arn = f"arn:aws:ssm:us-east-1:{ACCOUNT}:parameter/prod/*"
     folders = watches(("value_read", "billing/"), ("value_read", "prod/*"), ("DeleteParameter", by_arn))
@@ -362,6 +366,7 @@ def test_unusual_watches_that_can_match_are_accepted(server: Node, webhook: Webh
     server.command("config", "check")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("status", "retry_after", "pauses"),
     [
@@ -395,6 +400,7 @@ def test_events_conditions_and_alarms_pause_for_a_receiver_that_refuses(
             assert later - earlier > pause - 0.1, name
 
 
+@pytest.mark.long
 def test_a_receiver_that_hangs_loses_no_event(server: Node, webhook: Webhook) -> None:
     events = 'events = ["destroyed", "Encrypt"]'
     # The kernel completes its connections, and nothing reads them.
@@ -414,6 +420,7 @@ def test_a_receiver_that_hangs_loses_no_event(server: Node, webhook: Webhook) ->
     eventually(lambda: [len(accepted(webhook, Name=name)) for name in ("destroyed", "Encrypt")] == [9, 9])
 
 
+@pytest.mark.long
 def test_an_abandoned_event_stays_a_condition_across_a_success_and_a_restart(server: Node, webhook: Webhook) -> None:
     configure(server, table(webhook, "operators", 'events = ["key_disabled", "key_deletion_scheduled"]'))
     server.start()
@@ -436,6 +443,7 @@ def test_an_abandoned_event_stays_a_condition_across_a_success_and_a_restart(ser
     assert len({post.message["Id"] for post in webhook.posts}) == len(keys)
 
 
+@pytest.mark.long
 def test_a_single_refusal_is_no_condition(server: Node, webhook: Webhook) -> None:
     kinds = {"events": 'events = ["key_disabled"]', "alarms": ""}
     with alarms.webhook() as watcher:
@@ -456,6 +464,7 @@ def test_a_single_refusal_is_no_condition(server: Node, webhook: Webhook) -> Non
         assert accepted(watcher, Name="webhook_delivery_failing") == []
 
 
+@pytest.mark.long
 def test_messages_name_aliases_and_their_server(server: Node, webhook: Webhook) -> None:
     events = 'events = ["key_deletion_scheduled", "Encrypt"]'
     configure(server, table(webhook, "operators", f'scope = "server"\n{events}'), table(webhook, "team", events))
@@ -494,6 +503,7 @@ def test_a_message_names_no_alias_of_another_account(server: Node, webhook: Webh
     assert "merger" not in json.dumps(wait_for(webhook, Name="DeleteParameters"))
 
 
+@pytest.mark.long
 def test_a_former_policy_that_names_a_deleted_user_is_no_undo(server: Node, webhook: Webhook) -> None:
     server.start()
     server.command("account", "create", "--id", OTHER)
@@ -514,6 +524,7 @@ def deployment(tmp_path: pathlib.Path) -> Iterator[Deployment]:
         yield started
 
 
+@pytest.mark.long
 def test_the_undo_of_a_policy_restores_the_former_one(server: Node, webhook: Webhook, deployment: Deployment) -> None:
     configure(server, table(webhook, "operators"), '[[service]]\nprincipal = "s3.amazonaws.com"\nsocket = "s3.sock"\n')
     server.start()

@@ -290,6 +290,7 @@ def test_the_messages_of_generated_changes_match_real_calls(world: World, seed: 
     assert opened_in(text) and lost_in(text) and None in verdicts
 
 
+@pytest.mark.long
 def test_changes_that_work_through_another_document(world: World) -> None:
     site, iam, front = world.site, world.iam, {"RoleName": "front"}
 
@@ -312,6 +313,7 @@ def test_changes_that_work_through_another_document(world: World) -> None:
     assert f"{FRONT} will be unable to decrypt the next version of {SECRET}" in moved
 
 
+@pytest.mark.long
 def test_sharing_a_secret_is_reported_whatever_the_state_of_its_key(world: World) -> None:
     site, secrets, theirs = world.site, world.secrets, world.clients[OUTSIDER][1]
     former, closed = world.keys.values()
@@ -331,6 +333,7 @@ def test_sharing_a_secret_is_reported_whatever_the_state_of_its_key(world: World
     assert opened_in(later["Subject"]) == {KEYS[1], "the secret old", "the secret locked"}
 
 
+@pytest.mark.long
 def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site, secrets = world.site, world.secrets
     replicate = partial(secrets.replicate_secret_to_regions, SecretId="db", AddReplicaRegions=[{"Region": REGION}])
@@ -355,6 +358,7 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", lambda: None)
 
 
+@pytest.mark.long
 def test_a_revoked_grant_takes_access(world: World) -> None:
     kms, key = world.kms, world.keys[KEYS[1]]
     grant = kms.create_grant(KeyId=key, GranteePrincipal=arn(APP), Operations=["Encrypt"])["GrantId"]
@@ -372,6 +376,7 @@ def test_the_log_does_not_tell_the_callers_of_another_account_apart(world: World
     world.site.causes("unusable", f": some callers of {OUTSIDER} can no", admit(f"arn:aws:iam::{OTHER}:user/eve"))
 
 
+@pytest.mark.long
 def test_a_reader_of_an_earlier_version_loses_its_key(world: World) -> None:
     site, (former, current) = world.site, world.keys.values()
     ssm, rights = site.server.connect("ssm"), ("ssm:GetParameter", DECRYPT)
@@ -390,6 +395,7 @@ def test_a_reader_of_an_earlier_version_loses_its_key(world: World) -> None:
     assert "user/latest" not in message["Subject"]
 
 
+@pytest.mark.long
 def test_any_action_is_an_opening(world: World) -> None:
     site, iam, outside = world.site, world.iam, {"AWS": OTHER}
     for action in ("RotateSecret", "TagResource", "DeleteResourcePolicy", "ReplicateSecretToRegions"):
@@ -407,6 +413,7 @@ def test_any_action_is_an_opening(world: World) -> None:
     site.causes("reachable", f"parameter /token to {OUTSIDER} through {FRONT}.", share)
 
 
+@pytest.mark.long
 def test_tags_and_aliases_that_conditions_test(world: World) -> None:
     site, kms, key, ssm = world.site, world.kms, world.keys[KEYS[0]], world.site.server.connect("ssm")
     ssm.put_parameter(Name="/token", Value=VALUE, Type="String")
@@ -428,6 +435,7 @@ def test_tags_and_aliases_that_conditions_test(world: World) -> None:
     assert ssm.list_tags_for_resource(**parameter)["TagList"] == []
 
 
+@pytest.mark.long
 def test_a_recent_caller_can_no_longer_assume_a_role(world: World) -> None:
     site, iam = world.site, world.iam
     denial = {"PolicyName": "work", "PolicyDocument": policy(deny(ASSUME, Resource=arn(FRONT)))}
@@ -450,6 +458,7 @@ def test_a_recent_caller_can_no_longer_assume_a_role(world: World) -> None:
     assert lost_in(message["Subject"]) == {("user/erin", ASSUME, BACK)}
 
 
+@pytest.mark.long
 def test_a_guardrail_is_reported_with_its_outcome(world: World) -> None:
     site, options = world.site, ["--account", ACCOUNT]
 
@@ -471,6 +480,7 @@ def test_a_guardrail_is_reported_with_its_outcome(world: World) -> None:
     assert "The change " not in harmless["Subject"]
 
 
+@pytest.mark.long
 def test_a_moved_alias_sends_one_message(world: World) -> None:
     decrypting = policy(allow(DECRYPT, Resource=world.keys[KEYS[0]]))
     world.check(lambda: world.iam.put_user_policy(UserName="app", PolicyName="work", PolicyDocument=decrypting), APP)
@@ -478,6 +488,7 @@ def test_a_moved_alias_sends_one_message(world: World) -> None:
     assert moved and "now names another key" in moved["Subject"] and (APP, READ, SECRET) in lost_in(moved["Subject"])
 
 
+@pytest.mark.long
 def test_everybody_is_a_possible_caller_if_the_log_is_incomplete(world: World) -> None:
     site, iam = world.site, world.iam
     new_user(site, "idle", ENCRYPT)
@@ -520,12 +531,14 @@ def test_each_change_is_judged_in_its_own_state_across_a_crash(world: World) -> 
     assert opened_in(site.causes("reachable", OUTSIDER, lambda: None)["Subject"]) == {FRONT, KEYS[0]}
 
 
+@pytest.mark.long
 def test_removing_a_person_with_a_boundary_is_routine(world: World) -> None:
     new_user(world.site, "dave", "kms:*")
     world.iam.put_user_permissions_boundary(UserName="dave", PermissionsBoundary=world.managed)
     world.site.shell("strongroom user remove dave --yes")
 
 
+@pytest.mark.long
 def test_a_change_beyond_the_limits_is_reported_as_unchecked(world: World) -> None:
     def save(name: str) -> Call:
         padded = policy(allow(ENCRYPT)).replace("{", "{" + " " * 80_000, 1)

@@ -192,7 +192,7 @@ def unseal(node: Node) -> None:
     node.command("unseal", "--secret-file", "../secret")
 
 
-@pytest.mark.parametrize("scope", ["server", "account"])
+@pytest.mark.parametrize("scope", ["server", pytest.param("account", marks=pytest.mark.long)])
 def test_neither_a_standby_nor_a_copy_resolves_the_main_server_s_alert(
     tmp_path_factory: pytest.TempPathFactory, scope: str
 ) -> None:
@@ -280,6 +280,7 @@ def schedule_deletion_of_needed_key(node: Node) -> str:
     return key
 
 
+@pytest.mark.long
 def test_a_restarted_alertmanager_gets_the_open_alerts_again(server: Node, tmp_path: pathlib.Path) -> None:
     with Monitoring(tmp_path) as monitoring:
 
@@ -397,6 +398,7 @@ def test_mail_needs_trusted_tls_and_the_password(server: Node, scheme: str, tls:
         assert mailbox.attempts == 1
 
 
+@pytest.mark.long
 def test_a_refused_login_shows_the_reason_and_a_temporary_one_is_retried(server: Node) -> None:
     with mail_server(server.folder, "starttls") as mailbox:
         url = f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}&user=kms%40example.com"
@@ -427,6 +429,7 @@ def test_mail_never_falls_back_to_plain_text(server: Node) -> None:
         assert mailbox.attempts == 0
 
 
+@pytest.mark.long
 def test_names_stay_text_in_mail_and_a_refused_mail_waits(server: Node) -> None:
     with mail_server(server.folder) as mailbox:
         subscribe(server, f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}")
@@ -472,6 +475,7 @@ def test_a_bad_mail_setting_is_refused(server: Node) -> None:
         assert error in printed and "s3cret" not in printed, printed
 
 
+@pytest.mark.long
 def test_setup_and_the_guide_configure_mail(server: Node, tmp_path: pathlib.Path) -> None:
     with mail_server(tmp_path) as mailbox, NewServer() as new:
         new.setup(*SHARES, "--webhook", f"smtp://127.0.0.1:{mailbox.port}?{ADDRESSES}")

@@ -89,6 +89,7 @@ def test_imported_material_is_reported_before_and_after_its_expiry(server: DevSe
     assert_healthy(server)
 
 
+@pytest.mark.long
 def test_the_material_of_a_key_that_is_pending_deletion_may_expire(server: DevServer) -> None:
     kms = server.connect("kms")
     key = importing.external_key(kms, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
@@ -101,6 +102,7 @@ def test_the_material_of_a_key_that_is_pending_deletion_may_expire(server: DevSe
     server.watch.wait_for("key_material_expiring", key)
 
 
+@pytest.mark.long
 def test_events_that_wait_for_domain_time_are_overdue(folder: pathlib.Path, clock: MovedClock) -> None:
     server = DevServer(folder)
     server.program = clock.program
@@ -190,6 +192,7 @@ def test_a_key_store_that_is_disconnected_or_whose_proxy_is_gone(folder: pathlib
         server.watch.wait_for("key_store_failing", "failed with XKS_PROXY_NOT_REACHABLE")
 
 
+@pytest.mark.long
 def test_a_failed_rotation_of_a_secret(folder: pathlib.Path) -> None:
     function = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
     with alarms.webhook() as runner, DevServer(folder, "--rotation", f"{function}={runner.url}").running() as server:

@@ -194,6 +194,7 @@ def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServe
     assert "would hide a fault" in server.prune(now(), status=1)
 
 
+@pytest.mark.long
 def test_a_copied_header_does_not_hide_missing_segments(server: AuditedServer) -> None:
     first, _, third, _ = write_segments(server, 4)
     server.prune(first)
@@ -207,6 +208,7 @@ def test_a_copied_header_does_not_hide_missing_segments(server: AuditedServer) -
     assert "earlier segments are missing" in server.prune(third, status=1)
 
 
+@pytest.mark.long
 def test_an_interrupted_pruning_can_be_followed_by_a_shorter_one(server: AuditedServer) -> None:
     _, second, last = write_segments(server, 3)
     remaining = {segment: segment.read_bytes() for segment in server.segments()[1:3]}
@@ -307,6 +309,7 @@ def test_the_size_limit_holds_while_calls_and_readers_continue(server: AuditedSe
     assert "by max_bytes" in server.verify()
 
 
+@pytest.mark.long
 def test_records_age_with_the_development_clock(server: AuditedServer) -> None:
     server.start("--audit-max-age", "30d")
     calls = []
@@ -414,6 +417,7 @@ def test_records_stay_until_syslog_has_received_them(server: AuditedServer) -> N
         eventually(lambda: call not in server.request_ids())
 
 
+@pytest.mark.long
 def test_damage_before_the_next_event_is_reported_for_syslog(server: AuditedServer) -> None:
     write_segments(server, 1)
     server.stop()

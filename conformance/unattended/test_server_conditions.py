@@ -142,6 +142,7 @@ def test_an_unseal_file_that_would_fail_is_reported_while_the_server_is_open(ser
     server.check_data()
 
 
+@pytest.mark.long
 def test_a_changed_unseal_file_is_checked_and_tried_without_a_signal(server: Server) -> None:
     node, watch, shares = server.node, Watch.of(server.node), server.file("initial").read_text()
 
@@ -167,6 +168,7 @@ def test_a_changed_unseal_file_is_checked_and_tried_without_a_signal(server: Ser
     server.check_data()
 
 
+@pytest.mark.long
 def test_each_device_is_checked_although_another_source_works(server: Server, folder: pathlib.Path) -> None:
     watch = Watch.of(server.node)
     with Swtpm(folder / "tpm") as tpm, SoftToken(folder / "token") as token:
@@ -230,6 +232,7 @@ def test_an_audit_log_that_cannot_be_written(folder: pathlib.Path) -> None:
         server.watch.wait_for_absence("audit_stalled")
 
 
+@pytest.mark.long
 def test_a_damaged_segment_and_public_keys_that_cannot_be_written(folder: pathlib.Path) -> None:
     with DevServer(folder).running() as server:
         kms, audit = server.connect("kms"), server.data / "audit"
@@ -320,6 +323,7 @@ def all_secret_memory_of(user: int) -> Iterator[None]:
         os.setresuid(0, -1, -1)
 
 
+@pytest.mark.long
 def test_secret_memory_that_another_process_takes(folder: pathlib.Path) -> None:
     if os.geteuid() != 0 or [int(part) for part in re.findall(r"\d+", platform.release())[:2]] < [7, 3]:
         pytest.skip("this needs root, and a kernel that limits the secret memory of each user")

@@ -153,6 +153,7 @@ def test_setup_asks_for_another_disk_and_its_server_notices_a_reverted_data_disk
         process.wait()
 
 
+@pytest.mark.long
 def test_the_configuration_of_an_earlier_package_is_replaced_too(server: NewServer) -> None:
     server.install_package()
     earlier = server.config.read_text().replace("enforce_fips_mode = true\n", "")
@@ -183,6 +184,7 @@ def test_the_questions_are_asked_again_until_their_answers_are_valid(server: New
     assert server.settings()["AWS_ENDPOINT_URL"] == f"https://localhost:{server.ports[0]}"
 
 
+@pytest.mark.long
 def test_a_webhook_gets_its_own_private_file_and_hears_that_the_server_is_sealed(server: NewServer) -> None:
     assert "--webhook: the URL must use https" in server.refusal(*SHARES, "--webhook", "http://chat.example.com/a")
     with alarms.webhook() as webhook:
@@ -193,6 +195,7 @@ def test_a_webhook_gets_its_own_private_file_and_hears_that_the_server_is_sealed
         wait_for(webhook, Name="sealed", State="began")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("url", "template"),
     [
@@ -274,6 +277,7 @@ def test_the_tpm_unseals_from_the_first_start(server: NewServer, secret: tuple[s
     server.unseal(PASSPHRASE if secret == SECRET else shares_in(printed))
 
 
+@pytest.mark.long
 def test_bad_input_is_refused_before_the_passphrase_with_a_remedy(server: NewServer) -> None:
     taken = server.enter_context(socket.create_server(("127.0.0.1", 0)))
     used = f"127.0.0.1:{taken.getsockname()[1]}"

@@ -37,6 +37,7 @@ def test_a_sealed_server_is_ready_and_a_failed_one_is_not(server: Supervised) ->
     assert server.status()["state"] == "sealed"
 
 
+@pytest.mark.long
 def test_a_reload_does_not_end_a_server_that_reads_its_configuration(server: Supervised) -> None:
     server.setup(*SHARES)
     pipe = server.folder / "pipe.toml"
@@ -67,6 +68,7 @@ def test_a_signal_to_every_process_gives_an_orderly_stop(server: Supervised, num
     eventually(lambda: "hsm" not in server.attempt("ps", "-o", "args=", "-p", str(child)).stdout)
 
 
+@pytest.mark.long
 def test_a_node_that_waits_to_join_is_ready(server: Supervised) -> None:
     server.folder.mkdir()
     (server.folder / "credential").touch(0o600)
@@ -82,6 +84,7 @@ def test_a_node_that_waits_to_join_is_ready(server: Supervised) -> None:
     stop(process)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", ["s3", "kubernetes"])
 def test_a_client_of_the_server_is_ready_without_it(server: Supervised, command: str) -> None:
     key = "arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab"
@@ -99,6 +102,7 @@ def test_a_client_of_the_server_is_ready_without_it(server: Supervised, command:
     stop(process)
 
 
+@pytest.mark.long
 def test_the_token_service_notifies_an_abstract_socket(tmp_path_factory: pytest.TempPathFactory) -> None:
     folder: pathlib.Path = tmp_path_factory.mktemp("t")
     with SoftToken(folder / "token") as token, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -112,6 +116,7 @@ def test_the_token_service_notifies_an_abstract_socket(tmp_path_factory: pytest.
         stop(token.process)
 
 
+@pytest.mark.long
 def test_the_token_service_stops_cleanly_while_it_logs_in(tmp_path_factory: pytest.TempPathFactory) -> None:
     folder: pathlib.Path = tmp_path_factory.mktemp("t")
     with SoftToken(folder / "token") as token, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -157,6 +162,7 @@ def test_a_gateway_on_its_own_socket_allows_sse_on_loopback_only_if_asked(server
         s3.get_object(Bucket="files", Key="kms")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("error", "cause"), [("EPERM", "a seccomp filter denies"), ("ENOSYS", "secretmem.enable=")])
 def test_the_cause_of_missing_secret_memory_is_named(server: Supervised, error: str, cause: str) -> None:
     fault = f"-e trace=memfd_secret -e inject=memfd_secret:error={error}"

@@ -66,6 +66,7 @@ def install(server: Supervised, chain: str) -> None:
     (server.folder / "new.pem").rename(server.folder / "server.pem")
 
 
+@pytest.mark.long
 def test_the_guide_renews_and_renames_without_an_outage(server: Supervised) -> None:
     def follow(command: str, ca: str, name: str) -> None:
         server.operate(*command.split()[1:])

@@ -139,6 +139,7 @@ def test_names_stay_text_in_every_ready_template(server: Node, webhook: Webhook)
     check_resolution(webhook, "d" * 100)
 
 
+@pytest.mark.long
 def test_the_end_of_a_condition_resolves_its_alert(server: Node, webhook: Webhook) -> None:
     server.settings["seal"] = {}
     configure(server, *(ready(webhook, name, "conditions = true") for name in READY))
@@ -150,6 +151,7 @@ def test_the_end_of_a_condition_resolves_its_alert(server: Node, webhook: Webhoo
     assert all("`strongroom status`" in posts(webhook, name, " sealed")[0].body for name in READY)
 
 
+@pytest.mark.long
 def test_a_message_is_not_cut_inside_its_command(server: Node, webhook: Webhook) -> None:
     configure(server, ready(webhook, "discord", 'events = ["resource_opened"]'))
     server.start()
@@ -184,6 +186,7 @@ def test_a_bad_template_is_refused(server: Node, webhook: Webhook) -> None:
         assert error in printed and "s3cret" not in printed, settings
 
 
+@pytest.mark.long
 def test_a_rejected_test_message_names_the_remedy(server: Node, webhook: Webhook) -> None:
     alerts = f'[[webhook]]\ntopic = "{topic(ACCOUNT, "alerts")}"\nurl = "{webhook.url}/api/v2/alerts"\nformat = "raw"\n'
     configure(server, alerts, table(webhook, "unknown", ""))
