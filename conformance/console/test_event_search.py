@@ -18,12 +18,11 @@ from cluster import ZONES, Cluster, until
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow
 from console_server import DEVELOPMENT_ACCOUNT, Account, ConsoleServer, allow, deny, policy
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from key_stores import Store, add_kmsuser, cluster_settings
 from managed import Managed
 from named_events import EMAIL, LOCAL, SESSION, SUBJECT, TENANT, NamedEvents, search
 from pages import ROOT
 from playwright.sync_api import expect
-
-from key_stores import Store, add_kmsuser, cluster_settings
 
 OPTIONS = ["--oidc", str(ROOT / "conformance/support/oidc.toml")]
 

@@ -15,12 +15,11 @@ from console_page import check_accessible_in_light_and_dark_and_narrow as check_
 from console_server import allow, policy
 from deployment import eventually
 from journal_site import Site, journal, new_key, wait
+from nodes import ACCOUNT, Node, credentials_in
 from pages import ROOT, free_ports
 from playwright.sync_api import Browser, expect
 from second_site import serving
 from standbys import create_standby
-
-from nodes import ACCOUNT, Node, credentials_in
 
 # The parts that change from one second to the next.
 AGES = re.compile(r"just now|\d+ \w+ ago")

@@ -25,9 +25,8 @@ from authorities import Authority, events
 from botocore.exceptions import ClientError
 from clients import refused
 from cluster import Operator, until
-from production import Production, open_server
-
 from nodes import Client, Credentials, credentials_in
+from production import Production, open_server
 
 Json = dict[str, Any]
 Done = subprocess.CompletedProcess[str]

@@ -6,11 +6,10 @@ import pathlib
 import pytest
 from journal_site import Site, assert_decrypts, encrypt, wait, wait_for_copy
 from moved_clock import MovedClock
+from nodes import ACCOUNT
 from slot_tokens import PIN, SoftToken
 from snapshots import key_state, remedy, revert, take_snapshot
 from tokens import token_store, token_table
-
-from nodes import ACCOUNT
 
 DAY = 86400
 

@@ -5,18 +5,17 @@ import json
 import subprocess
 
 import dev_server
+import openssl
 import pytest
 from clients import refused
 from cluster import until
+from key_stores import Store, kms_reads
+from nodes import ACCOUNT
 from pages import Shell, block
 from slot_tokens import KNOWN_KEY, PIN, token_program
 from slots import Server
 from tokens import CLUSTER, FaultyToken, adopt_pair, offers, saying, signing_key, token_store
 from watched import DevServer
-
-import openssl
-from key_stores import Store, kms_reads
-from nodes import ACCOUNT
 
 NOT_FOUND, UNSUITABLE = "XksKeyNotFoundException", "XksKeyInvalidConfigurationException"
 RESERVED = "already belongs to an unseal slot, a KMS key or another offer"

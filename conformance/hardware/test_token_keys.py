@@ -9,21 +9,20 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import authorities
+import openssl
 import pytest
 from authorities import Authority, pem
 from botocore.exceptions import ClientError
 from clients import fresh_account, refused
 from cluster import until
 from enclave import Enclave
+from hsm import Hsm
 from key_store_server import KeyStoreServer
+from key_stores import Json, Read, Store, check_revocation, kms_reads, object_calls, secret_read
 from pages import free_ports
 from production import Production
 from slot_tokens import PIN, TokenService
 from tokens import CLUSTER, FaultyToken, saying, signing, signing_key, token_store, token_table
-
-import openssl
-from hsm import Hsm
-from key_stores import Json, Read, Store, check_revocation, kms_reads, object_calls, secret_read
 
 # The cluster ID whose socket is in the folder `second`, where tests start programs of their own.
 SECOND = "cluster-secondtoken"

@@ -3,11 +3,10 @@
 import pytest
 from clients import refused
 from cluster import until
+from key_stores import Store, kms_reads
 from slot_tokens import PIN
 from slots import Server
 from tokens import FaultyToken, saying, signing, signing_key
-
-from key_stores import Store, kms_reads
 
 GENERAL_ERROR, FUNCTION_FAILED, DEVICE_ERROR, DEVICE_MEMORY, AEAD_DECRYPT_FAILED = 0x05, 0x06, 0x30, 0x31, 0x42
 KEY_FUNCTION_NOT_PERMITTED, SESSION_COUNT, TOKEN_RESOURCE_EXCEEDED, VENDOR_DEFINED = 0x68, 0xB1, 0x201, 0x80000123

@@ -6,10 +6,9 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from hsm import Hsm
 from slot_tokens import KNOWN_KEY, LABEL, PIN, SoftToken, TokenService
 from slots import Server
-
-from hsm import Hsm
 
 
 @pytest.fixture
