@@ -44,7 +44,6 @@ def test_a_revocation_includes_the_predecessors(acm: Client, root: Authority, cr
     assert data["serialNumbers"] == [f"{it.serial_number:x}" for it in (series[2], series[0])]
 
 
-@pytest.mark.long
 def test_renewals_hide_no_predecessor_from_a_revocation(acm: Client, root: Authority, crls: str) -> None:
     managed = Managed.request(acm, root)
     permit_renewal(root)

@@ -81,7 +81,6 @@ def test_who_am_i_as_a_user_and_as_a_session():
     assert identity["UserId"] == f"{role['RoleId']}:s1"
 
 
-@pytest.mark.long
 def test_key_administrators_cannot_use_and_key_users_cannot_administer():
     administrator, as_administrator = user("key-administrator")
     consumer, as_consumer = user("key-user")
@@ -128,7 +127,6 @@ def test_an_application_role_decrypts_in_its_context_and_nothing_else(tmp_path):
     fails("AccessDenied", "iam", "list-users", by=session)
 
 
-@pytest.mark.long
 def test_another_account_needs_the_key_policy_and_its_own_identity_policy():
     arn, caller = user("visitor")
     secret = key(by=OTHER_ROOT)

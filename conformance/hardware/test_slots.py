@@ -103,7 +103,6 @@ def test_a_seal_from_before_a_removal_is_noticed(server: Server, folder: pathlib
         shutil.copy(folder / "current", server.seal_path)
 
 
-@pytest.mark.long
 def test_a_new_hsm_refuses_a_removed_secret_until_the_configuration_is_edited(server: Server) -> None:
     server.add("old", *SHARES)
     server.configure(file="old")
@@ -133,7 +132,6 @@ def test_the_slot_of_auto_unseal_stays_until_another_source_works(server: Server
     assert server.restart() == "initial"
 
 
-@pytest.mark.long
 def test_the_last_tested_passphrase_or_shares_cannot_be_removed(server: Server, tpm: Swtpm) -> None:
     assert MUST_REMAIN in server.remove("initial", status=1)
     server.configure(tpm=tpm)
@@ -151,7 +149,6 @@ def test_the_last_tested_passphrase_or_shares_cannot_be_removed(server: Server, 
     assert server.slots()["untested"]["tested"]
 
 
-@pytest.mark.long
 def test_the_admin_socket_cannot_invent_redirect_or_replay_a_change(server: Server, tpm: Swtpm) -> None:
     def removal(name: str) -> bytes:
         return b"\3" + sized(name.encode())

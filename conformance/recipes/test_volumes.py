@@ -598,7 +598,6 @@ def test_core_dumps_contain_no_memory(machine: Machine) -> None:
     assert set((machine.folder / "filters").read_text().split()) == {"00000000"}
 
 
-@pytest.mark.long
 def test_a_recovery_key_that_cannot_be_printed_leaves_no_keyslot(machine: Machine) -> None:
     machine.encrypted("volume")
     assert "removed again" in machine.fails("add-recovery-key volume > /dev/full")

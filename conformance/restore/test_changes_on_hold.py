@@ -316,7 +316,6 @@ def test_a_journal_that_went_on_without_the_changes_of_a_hold_fails_the_checks(s
     main.command("backup", "verify")
 
 
-@pytest.mark.long
 def test_a_clone_that_has_found_its_original_never_takes_its_place(site: Site) -> None:
     main, key = idle_server(site)
     with main.paused():
@@ -335,7 +334,6 @@ def test_a_clone_that_has_found_its_original_never_takes_its_place(site: Site) -
     assert key_state(main, key) == "Enabled"
 
 
-@pytest.mark.long
 def test_a_former_main_site_that_recovers_by_itself_serves_nothing_once_it_lacks_a_revocation(site: Site) -> None:
     main = site.begin(site.single("a"))
     key, second_site = new_key(main), serving(site)

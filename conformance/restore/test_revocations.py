@@ -143,7 +143,6 @@ def test_a_revocation_at_a_follower_survives_the_loss_of_all_nodes(
     assert is_revoked(site.restored("c"))
 
 
-@pytest.mark.long
 def test_a_revocation_in_an_hsm_survives_the_loss_of_all_nodes(site: Site, proxy: FaultyProxy) -> None:
     site.etcd.start()
     first = site.begin(site.node("a"))

@@ -358,7 +358,6 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", lambda: None)
 
 
-@pytest.mark.long
 def test_a_revoked_grant_takes_access(world: World) -> None:
     kms, key = world.kms, world.keys[KEYS[1]]
     grant = kms.create_grant(KeyId=key, GranteePrincipal=arn(APP), Operations=["Encrypt"])["GrantId"]
@@ -376,7 +375,6 @@ def test_the_log_does_not_tell_the_callers_of_another_account_apart(world: World
     world.site.causes("unusable", f": some callers of {OUTSIDER} can no", admit(f"arn:aws:iam::{OTHER}:user/eve"))
 
 
-@pytest.mark.long
 def test_a_reader_of_an_earlier_version_loses_its_key(world: World) -> None:
     site, (former, current) = world.site, world.keys.values()
     ssm, rights = site.server.connect("ssm"), ("ssm:GetParameter", DECRYPT)
