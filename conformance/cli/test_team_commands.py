@@ -211,6 +211,8 @@ def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> Non
     left = {(held["Name"], held["Level"]) for held in me.json("user list")[0]["Permissions"]}
     assert left == {
         ("alias/files", "encrypt-only"),
+        # Secrets depend on this key.
+        ("alias/orders", "use"),
         ("shop/db", "read"),
         ("shop/optional", "read"),
         ("/shop/*", "read"),

@@ -11,6 +11,7 @@ from access_api import AccessApi
 from audited_server import ACCOUNT, AuditedServer, now
 from clients import refused
 from console_server import allow, policy
+from kmip_gateway import self_signed
 from moved_clock import MovedClock
 from periods import start_period
 from workstation import Workstation
@@ -130,17 +131,38 @@ def test_advice_spares_the_key_to_which_an_alias_moves_before_it_runs(me: Workst
     assert sorted(levels) == [*((False, level) for level in left), (True, "use")]
 
 
-@pytest.mark.long
-def test_the_key_to_which_a_secret_has_moved_gets_no_advice(me: Workstation) -> None:
-    secrets, reading = me.client("secretsmanager"), policy(allow("secretsmanager:GetSecretValue"))
-    run(me, "user add app", *(f"key create --alias {name}" for name in ("old", "new", "idle")))
-    secrets.create_secret(Name="db", SecretString="a", KmsKeyId="alias/old")
-    me.client("iam").put_user_policy(UserName="app", PolicyName="read", PolicyDocument=reading)
-    run(me, "allow app --key old --key new --key idle --decrypt-only")
+def test_a_key_on_which_stored_data_depends_gets_no_advice(me: Workstation) -> None:
+    kms, iam, secrets, ssm, s3 = map(me.client, ("kms", "iam", "secretsmanager", "ssm", "s3"))
+    keys = {}
+    for name in ("secret", "parameter", "bucket", "space", "written", "granted"):
+        keys[name] = kms.create_key()["KeyMetadata"]["Arn"]
+        kms.create_alias(AliasName=f"alias/{name}", TargetKeyId=keys[name])
+    bucket = f"moved-{me.account}"
+    s3.create_bucket(Bucket=bucket)
+    secrets.create_secret(Name="db", SecretString="a")
+    ssm.put_parameter(Name="/db", Value="a", Type="String")
+    run(me, "user add app", "allow app --key secret --key parameter --key bucket --key space --key granted")
+    run(me, "allow app --key secret --administer")
+    written = policy(allow("kms:Decrypt") | {"Resource": keys["written"]})
+    iam.put_user_policy(UserName="app", PolicyName="written", PolicyDocument=written)
     since = start_period()
-    me.run("secret get db", **settings(me))
-    secrets.update_secret(SecretId="db", KmsKeyId="alias/new", SecretString="b")
-    assert {name for name in review(me, since)[0] if name.startswith("key ")} == {"key alias/idle (decrypt-only)"}
+    # The advice must not narrow this permission either.
+    me.run("encrypt - --key secret", b"a", **settings(me))
+    assert len(review(me, since)[0]) == 7
+
+    secrets.update_secret(SecretId="db", KmsKeyId=keys["secret"])
+    secrets.create_secret(Name="new", SecretString="a", KmsKeyId=keys["written"])
+    ssm.put_parameter(Name="/db", Value="b", Type="SecureString", KeyId=keys["parameter"], Overwrite=True)
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms", "KMSMasterKeyID": keys["bucket"]}}
+    s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+    authority = self_signed(me.folder).certificate
+    me.run(f"kmip enroll client --key {keys['space']} --server-ca {authority} --output client")
+    # A grant holds no data.
+    kms.create_grant(KeyId=keys["granted"], GranteePrincipal=f"arn:aws:iam::{me.account}:root", Operations=["Decrypt"])
+    advised, withheld = review(me, since)
+    assert advised == {"key alias/granted (use)", "key alias/secret (administer)"}
+    spared = [f"key alias/{name} (use)" for name in ("secret", "parameter", "bucket", "space")]
+    assert {withheld[name] for name in [*spared, "statement 1 of written"]} == {"stored data may depend on its key"}
 
 
 def test_a_wrong_clock_makes_no_permission_old(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

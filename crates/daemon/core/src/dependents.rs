@@ -5,9 +5,9 @@
 //! read. Therefore check the permission to read a resource before you compare its key. The result
 //! names each check that was omitted, in a sentence called a *gap*.
 //!
-//! The only exception is [`page`], which serves the replacement of a key. It compares the key
-//! first, because its caller controls the key, and must not be blocked by unreadable resources that
-//! do not use the key.
+//! There are two exceptions. [`page`] serves the replacement of a key. It compares the key first,
+//! because its caller controls the key, and must not be blocked by unreadable resources that do not
+//! use the key. [`needed_through_services`] names no resource, and serves only the keys' own account.
 
 pub mod moving;
 pub mod policies;
@@ -134,6 +134,15 @@ struct Paging {
     page: Page,
 }
 
+/// The resources that a search finds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    /// Those of every kind that depend on a key.
+    Present,
+    /// Those that a service opens with its caller's permission on a key, or may do so next.
+    ThroughServices,
+}
+
 /// The search for one kind of dependents.
 pub struct Search<'s> {
     /// The server.
@@ -145,6 +154,7 @@ pub struct Search<'s> {
     /// The only account whose resources are read, or `None` to read all accounts.
     account: Option<AccountId>,
     kind: &'static Kind,
+    extent: Extent,
     found: &'s mut BTreeMap<String, Dependents>,
     gaps: BTreeSet<String>,
     paging: Option<Paging>,
@@ -175,6 +185,7 @@ pub async fn page(
         requester: Some(requester),
         account: Some(requester.caller.account),
         kind,
+        extent: Extent::Present,
         found: &mut found,
         gaps: BTreeSet::new(),
         paging: Some(Paging {
@@ -201,7 +212,22 @@ pub async fn find(
     keys: &[Arc<Key>],
 ) -> Result<BTreeMap<String, Dependents>, Failure> {
     let account = requester.map(|requester| requester.caller.account);
-    find_in(core, requester, account, keys).await
+    find_in(core, requester, account, keys, Extent::Present).await
+}
+
+/// Returns the ARNs of those `keys` that someone may need in order to call another service. Each has
+/// true if a resource of any account has data under it or is set to use it, and false if the search
+/// only has a gap.
+pub async fn needed_through_services(
+    core: &Core,
+    keys: &[Arc<Key>],
+) -> Result<BTreeMap<String, bool>, Failure> {
+    let mut found = find_in(core, None, None, keys, Extent::ThroughServices).await?;
+    found.retain(|_, found| !found.groups.is_empty() || !found.gaps.is_empty());
+    let all = found.into_iter();
+    Ok(all
+        .map(|(arn, found)| (arn, !found.groups.is_empty()))
+        .collect())
 }
 
 /// Returns whether dependents can postpone the deletion of `key`. A development server deletes the
@@ -219,7 +245,7 @@ pub(crate) async fn unneeded(
     account: AccountId,
     mut keys: Vec<Arc<Key>>,
 ) -> Result<Vec<Arc<Key>>, Failure> {
-    let found = find_in(core, None, Some(account), &keys).await?;
+    let found = find_in(core, None, Some(account), &keys, Extent::Present).await?;
     keys.retain(|key| {
         found
             .get(&key.arn)
@@ -233,12 +259,19 @@ async fn find_in(
     requester: Option<&Requester<'_>>,
     account: Option<AccountId>,
     keys: &[Arc<Key>],
+    extent: Extent,
 ) -> Result<BTreeMap<String, Dependents>, Failure> {
     let mut found: BTreeMap<_, _> = keys
         .iter()
         .map(|key| (key.arn.clone(), Dependents::default()))
         .collect();
-    for kind in kinds(core) {
+    let kinds: Vec<&'static Kind> = core
+        .catalog
+        .definitions()
+        .filter(|definition| extent == Extent::Present || !definition.needs.actions.is_empty())
+        .flat_map(|definition| definition.dependents)
+        .collect();
+    for kind in kinds {
         let keys: Vec<&Key> = keys
             .iter()
             .map(Arc::as_ref)
@@ -253,6 +286,7 @@ async fn find_in(
             requester,
             account,
             kind,
+            extent,
             found: &mut found,
             gaps: BTreeSet::new(),
             paging: None,
@@ -374,6 +408,12 @@ impl Search<'_> {
     /// the move then checks its own permissions, and [`Dependent::note`] is not shown.
     pub fn is_for_moving(&self) -> bool {
         self.paging.is_some()
+    }
+
+    /// Returns whether to add every resource that may have data under a key, or is set to use it,
+    /// without examining its content.
+    pub fn includes_possible(&self) -> bool {
+        self.is_for_moving() || self.extent == Extent::ThroughServices
     }
 
     /// Returns whether this is the server's own search before it deletes the keys. They are

@@ -1,5 +1,7 @@
 //! The objects that depend on a KMS key.
 
+use std::collections::BTreeSet;
+
 use strongroom_core::dependents::moving::Remedy;
 use strongroom_core::dependents::{Dependent, Kind, Search};
 use strongroom_core::failure::Failure;
@@ -44,20 +46,24 @@ fn visit(search: &mut Search<'_>, object: ObjectRecord) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A space without objects holds no key, but its next object must get the new one.
+/// A space without objects holds no key, but its next object gets the key of the space.
 async fn add_spaces(search: &mut Search<'_>) -> Result<(), Failure> {
-    if !search.is_for_moving() {
+    if !search.includes_possible() {
         return Ok(());
     }
     let records = &search.core.records;
+    let mut places = BTreeSet::new();
     for key in search.keys {
-        for name in members::spaces(records, key.name.account).await? {
+        places.insert((key.name.account, key.name.region.clone()));
+    }
+    for (account, region) in places {
+        for name in members::spaces(records, account).await? {
             let space = Space {
-                account: key.name.account,
-                region: key.name.region.clone(),
+                account,
+                region: region.clone(),
                 name,
             };
-            if queries::space_key(records, &space)?.as_ref() == Some(&key.arn) {
+            if let Some(key_arn) = queries::space_key(records, &space)? {
                 let dependent = Dependent {
                     account: space.account,
                     arn: space.arn(replacement::WHOLE_SPACE),
@@ -65,7 +71,7 @@ async fn add_spaces(search: &mut Search<'_>) -> Result<(), Failure> {
                     is_live: false,
                     note: None,
                 };
-                search.add(&key.arn, dependent);
+                search.add(&key_arn, dependent);
             }
         }
     }

@@ -213,8 +213,7 @@ async fn add_counted(search: &mut Search<'_>) -> Result<(), Failure> {
             return Ok(());
         };
         for key_arn in keys_to_count(search, &bucket.record, used.key_arn)? {
-            match search.is_for_moving() {
-                // A move reads the whole bucket anyway.
+            match search.includes_possible() {
                 true => search.add(&key_arn, dependent(&bucket, None)),
                 false => uses.push((Arc::clone(&bucket), key_arn)),
             }
@@ -285,7 +284,9 @@ fn keys_to_count(
     // key is in no danger, and every search that precedes its deletion counts the bucket.
     let mut candidates = search.keys.iter().filter(|key| {
         (key.name.account, &key.name.region) == (bucket.account, &bucket.region)
-            && (search.keys.len() == 1 || key.record.state != KeyState::Enabled)
+            && (search.includes_possible()
+                || search.keys.len() == 1
+                || key.record.state != KeyState::Enabled)
     });
     let mut key_arns = if key_arn == ANY_KEY {
         candidates.map(|key| key.arn.clone()).collect()

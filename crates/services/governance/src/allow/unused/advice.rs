@@ -147,6 +147,19 @@ impl Entry {
         (1..=NAMES_MAX).contains(&self.used.len())
     }
 
+    /// Returns the ARNs of the single keys whose use it may allow.
+    pub(super) fn keys(&self) -> Vec<&str> {
+        if matches!(&self.source, Source::Generated(right, _) if right.level == PermissionLevel::Administer)
+        {
+            return Vec::new();
+        }
+        let patterns = self.source.patterns();
+        patterns
+            .filter(|arn| !arn.contains(['*', '?']))
+            .filter(|arn| matches!(kind_and_name(arn), Some((AssetType::Key, _))))
+            .collect()
+    }
+
     /// Returns whether it can allow `action` on `arn`, or `on_key` of that secret or parameter.
     pub(super) fn gives(
         &self,

@@ -3,6 +3,10 @@
 //!
 //! INVARIANT: a permission is called unused only if the log has every call of the period, and the
 //! permission was in force for all of it.
+//!
+//! INVARIANT: a permission to use a key is never called unused while stored data may depend on that
+//! key. The key behind a call can change without any change of the caller, so the log cannot show
+//! that its next call will not need the permission.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
@@ -14,9 +18,10 @@ use strongroom_aws::strongroom::{
 };
 use strongroom_aws::time::iso8601;
 use strongroom_base::UnixMillis;
-use strongroom_core::access::needs::Needs;
+use strongroom_core::access::needs::key_with_arn;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::dependents::needed_through_services;
+use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
 use strongroom_service_cloudtrail::search;
 
@@ -38,6 +43,9 @@ const NOT_REVIEWED: [&str; 4] = [
 ];
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
 const INCOMPLETE: &str = "the audit log may lack its uses in this period";
+const STORED_DATA: &str = "stored data may depend on its key";
+const UNSEARCHED_DATA: &str = "the search for data under its key was incomplete, for example because a \
+    standby does not answer or a record is damaged";
 const WRONG_CLOCK: &str = "The server's clock may be wrong, so the length of the period is unknown. \
     An operator can correct it, or run `strongroom domain confirm-clock` if it is right.";
 
@@ -241,10 +249,27 @@ impl Review {
         }
         let (mut verdicts, mut beginnings) = (Verdicts::default(), Beginnings::default());
         let member = self.member.as_ref().map(|(_, label)| label.as_str());
+        let (mut judged, mut keys) = (Vec::new(), BTreeSet::new());
         for entry in &self.entries {
             aside().await;
-            match entry.verdict(call, member)? {
+            let verdict = entry.verdict(call, member)?;
+            if matches!(verdict, Verdict::Unused(_)) {
+                keys.extend(entry.keys().into_iter().map(str::to_owned));
+            }
+            judged.push((entry, verdict));
+        }
+        let of_data = keys_of_stored_data(call, keys).await?;
+        for (entry, verdict) in judged {
+            aside().await;
+            let reason = entry
+                .keys()
+                .iter()
+                .find_map(|arn| of_data.get(*arn).copied());
+            match verdict {
                 Verdict::Needed => {}
+                Verdict::Unused(row) if let Some(reason) = reason => {
+                    verdicts.undetermined.push(withheld(row, reason));
+                }
                 Verdict::Unused(row) => {
                     let mut age = entry.age.clone();
                     let beginning = match age.permission() {
@@ -279,14 +304,6 @@ impl Review {
             return Ok(());
         }
         self.add_need(call, used, (action, resource), through)?;
-        // The secret or parameter may have moved to another key, which the next call needs.
-        if let Some(arn) = through {
-            for key in latest_keys(call, needs, arn)? {
-                if key != resource {
-                    self.add_need(call, used, (action, key.as_str()), through)?;
-                }
-            }
-        }
         if is_change(call, action) {
             for entry in self.of_caller(id) {
                 entry.spare_for_change(call, (action, resource))?;
@@ -347,17 +364,29 @@ impl Review {
     }
 }
 
-/// Returns the keys of the current and of the next version of the secret or parameter `arn`.
-fn latest_keys(call: &Call<'_>, needs: &Needs, arn: &str) -> Result<BTreeSet<String>, Failure> {
-    let mut keys = BTreeSet::new();
-    for &action in needs.actions {
-        let need = skip_damage((needs.key_need)(&call.core.records, arn, action))?.flatten();
-        keys.extend(
-            need.and_then(|need| need.versions.into_iter().next())
-                .unwrap_or_default(),
-        );
+/// Returns those of the keys `arns` on which stored data may depend, each with the reason. The caller
+/// may not learn that about the keys of another account, so all of those are included.
+async fn keys_of_stored_data(
+    call: &Call<'_>,
+    arns: BTreeSet<String>,
+) -> Result<BTreeMap<String, &'static str>, Failure> {
+    let (mut own, mut found) = (Vec::new(), BTreeMap::new());
+    for arn in arns {
+        aside().await;
+        if arn.split(':').nth(4) == Some(call.caller.account.as_str()) {
+            own.extend(key_with_arn(&call.core.records, &arn)?);
+        } else {
+            found.insert(arn, STORED_DATA);
+        }
     }
-    Ok(keys)
+    for (arn, has_data) in needed_through_services(call.core, &own).await? {
+        let reason = match has_data {
+            true => STORED_DATA,
+            false => UNSEARCHED_DATA,
+        };
+        found.insert(arn, reason);
+    }
+    Ok(found)
 }
 
 fn is_change(call: &Call<'_>, action: &str) -> bool {
