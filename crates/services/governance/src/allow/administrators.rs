@@ -28,6 +28,12 @@ const POWERS: [&str; 3] = [
     "iam:CreateAccessKey",
 ];
 
+/// By then, every Deny with a start has begun, and every Allow with an end has ended.
+const FAR_FUTURE: &[(&str, &str)] = &[
+    ("aws:CurrentTime", "9999-01-01T00:00:00Z"),
+    ("aws:EpochTime", "253370764800"),
+];
+
 /// The effect of a change on an account. The default is no change.
 #[derive(Default)]
 pub(super) struct Change<'c> {
@@ -39,6 +45,12 @@ pub(super) struct Change<'c> {
     lost_key: Option<&'c str>,
     /// The serial number of the MFA device that it deactivates.
     lost_device: Option<&'c str>,
+}
+
+/// When a change would leave an account without an administrator.
+enum Lockout {
+    Now,
+    Later,
 }
 
 /// Who administers an account, from the worst to the best.
@@ -54,6 +66,8 @@ enum Administrators {
 struct Outcome<'o> {
     iam: &'o Iam<'o>,
     change: &'o Change<'o>,
+    /// The condition keys that replace the present time.
+    time: &'o [(&'o str, &'o str)],
 }
 
 impl<'c> Change<'c> {
@@ -86,39 +100,51 @@ impl<'c> Change<'c> {
 /// Call it under the account's lock.
 pub(super) async fn require_one_left(iam: &Iam<'_>, change: &Change<'_>) -> Result<(), Failure> {
     // The damaged record of another principal must not prevent a revocation.
-    if skip_damage(locks_out(iam, change).await)? != Some(true) {
+    let Some(lockout) = skip_damage(lockout(iam, change).await)?.flatten() else {
         return Ok(());
-    }
-    let remedy = match change.lost_key {
-        Some(_) => {
+    };
+    let remedy = match (lockout, change.lost_key) {
+        (Lockout::Later, _) => {
+            "The lockout would begin at a later date. First add an administrator who has an access \
+             key, and whose permissions do not end. A leaked access key can always be revoked \
+             together with its sessions."
+        }
+        (Lockout::Now, Some(_)) => {
             "First create another access key, or add another administrator. If the key has leaked, \
              revoke it together with its sessions."
         }
-        None => {
+        (Lockout::Now, None) => {
             "First add another administrator who has an access key. To contain a compromised \
-             administrator now, revoke its access keys and end its sessions, or make this change \
-             with the API of IAM, which has no such check."
+             administrator now, revoke a user's access keys, or remove the intruder from a role's \
+             trust policy, and then end its sessions. The API of IAM has no such check, and can \
+             also make this change."
         }
     };
     let message = format!("{LOCKOUT_REFUSAL}, so nothing was changed. {remedy}");
     Err(refuse_with(KmsException::Conflict, message))
 }
 
-async fn locks_out(iam: &Iam<'_>, change: &Change<'_>) -> Result<bool, Failure> {
+async fn lockout(iam: &Iam<'_>, change: &Change<'_>) -> Result<Option<Lockout>, Failure> {
     if matches!(iam.call.caller.identity, Identity::Root) {
-        return Ok(false);
+        return Ok(None);
     }
-    let after = Outcome { iam, change }.administrators().await?;
-    if after == Administrators::CanSignIn {
-        return Ok(false);
+    let mut can_sign_in = false;
+    for (lockout, time) in [(Lockout::Now, [].as_slice()), (Lockout::Later, FAR_FUTURE)] {
+        let after = Outcome { iam, change, time }.administrators().await?;
+        if after == Administrators::CanSignIn {
+            can_sign_in = true;
+            continue;
+        }
+        let change = &Change::default();
+        let before = Outcome { iam, change, time }.administrators().await?;
+        // While somebody can sign in, the number of roles that would outlast them does not matter.
+        if after < before && (!can_sign_in || before == Administrators::CanSignIn) {
+            let root = Credentials::read(iam.call, None).await?;
+            let has_key = root.access_keys.iter().any(|key| key.is_active);
+            return Ok((!has_key).then_some(lockout));
+        }
     }
-    let change = &Change::default();
-    let before = Outcome { iam, change }.administrators().await?;
-    if after >= before {
-        return Ok(false);
-    }
-    let root = Credentials::read(iam.call, None).await?;
-    Ok(!root.access_keys.iter().any(|key| key.is_active))
+    Ok(None)
 }
 
 impl Outcome<'_> {
@@ -225,6 +251,9 @@ impl Outcome<'_> {
         if has_second_factor {
             posed.stated.set_one("aws:MultiFactorAuthPresent", "true");
             posed.stated.set_one("aws:MultiFactorAuthAge", "0");
+        }
+        for &(key, value) in self.time {
+            posed.stated.set_one(key, value);
         }
         let mut requester = posed.requester(home.core)?;
         requester.policies.own = policies_after(&home.core.records, &caller, written)?;

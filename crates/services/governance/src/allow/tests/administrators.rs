@@ -90,7 +90,14 @@ async fn with_one_administrator() -> (Team, String) {
 
 fn lockouts(key: &str) -> Vec<(&'static str, Value)> {
     let deny = everything("Deny");
+    let from = |condition: Value| {
+        let statement =
+            json!({"Effect": "Deny", "Action": "iam:*", "Resource": "*", "Condition": condition});
+        json!({"Operation": "PutUserPolicy", "UserName": "ann", "PolicyName": "p", "PolicyDocument": policy(&statement)})
+    };
     let of_iam = [
+        from(json!({"DateGreaterThan": {"aws:CurrentTime": "2100-01-01T00:00:00Z"}})),
+        from(json!({"NumericGreaterThan": {"aws:EpochTime": "4102444800"}})),
         json!({"Operation": "AddUserToGroup", "GroupName": "suspended", "UserName": "ann"}),
         json!({"Operation": "AttachGroupPolicy", "GroupName": "admins", "PolicyArn": DENY_ALL}),
         json!({"Operation": "AttachUserPolicy", "UserName": "ann", "PolicyArn": DENY_ALL}),
