@@ -280,7 +280,7 @@ impl<'s> Succession<'s> {
             if !orphans::is_backed(shared, &given)? {
                 let message = format!(
                     "{} cannot take over {}, because it would not hold that level and 'share' for as \
-                     long. Give it both with `strongroom allow`. Nothing was changed.",
+                     long. First give it both, or choose another owner. Nothing was changed.",
                     successor.label(),
                     shared.describe(call)?
                 );
