@@ -139,3 +139,6 @@ def test_a_wrong_destination_is_refused_before_the_first_prompt(me: Workstation)
     for option, reason in [("--alias", "already exists"), ("--key", "imported material")]:
         status, screen = ceremony(me, f"key import --components 2 --check-value D5F2A2 {option} taken")
         assert (status, reason in screen) == (1, True), screen
+    me.environment |= me.user("kms:ImportKeyMaterial")
+    status, screen = ceremony(me, "key import --components 2 --check-value D5F2A2")
+    assert (status, "kms:CreateKey" in screen) == (1, True), screen

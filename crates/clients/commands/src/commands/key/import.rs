@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use strongroom_aws::time::typed;
 use strongroom_base::{Env, UnixMillis};
+use strongroom_http_client::Service;
 
 use super::check_value::{CheckValues, Expected};
 use super::components::{self, COMPONENTS_MAX};
@@ -15,7 +16,7 @@ use super::material::{Material, MaterialFile, SYMMETRIC};
 use super::{describe, print};
 use crate::api_client::{Api, ApiClient, Asked};
 use crate::input::{self, constant};
-use crate::json::{blob, text};
+use crate::json::{blob, items, text};
 use crate::output::Standard;
 use crate::{BoxError, output, platform};
 
@@ -127,8 +128,19 @@ fn combine(arguments: &Arguments, target: &str, count: u8) -> Result<Material, B
             "RSAES_OAEP_SHA_256",
             "RSA_2048",
         )?;
+    } else if is_creation_denied(api_client) {
+        return Err("you may not create a key; ask an administrator for kms:CreateKey".into());
     }
     components::ask(count).map(Material::new)
+}
+
+/// Returns whether the server says that it would deny CreateKey. AWS has no such operation.
+fn is_creation_denied(mut api_client: ApiClient) -> bool {
+    let question = json!({"Resource": "*", "Actions": ["kms:CreateKey"]});
+    api_client.switch_to(Service::STRONGROOM).is_ok()
+        && api_client
+            .try_call("DescribeOwnAccess", &question)
+            .is_ok_and(|answer| !items(&answer, "DeniedActions").is_empty())
 }
 
 /// Fails unless the material has the check value of `--check-value`, if that is given.
