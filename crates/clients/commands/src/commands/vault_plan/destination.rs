@@ -26,7 +26,7 @@ pub(super) struct Arguments {
     api: Api,
 }
 
-/// What a plan creates, as far as a quota limits it.
+/// The numbers of the resources that a plan creates and that a quota limits.
 #[derive(Default, clap::Args)]
 pub(super) struct NewResources {
     /// The number of new users
