@@ -172,7 +172,6 @@ def test_the_command_line_searches_all_authorities_and_revokes(root: Authority, 
         assert text in shell.run(f"! strongroom ca revoke {given}")
 
 
-@pytest.mark.long
 def test_revoking_without_a_crl_fails(pca: Client, crls: str, shell: Shell) -> None:
     root = Authority.root(pca, RevocationConfiguration={"CrlConfiguration": {"Enabled": False}})
     leaf = root.issue()
@@ -183,7 +182,6 @@ def test_revoking_without_a_crl_fails(pca: Client, crls: str, shell: Shell) -> N
     assert root.revoked(crls) == {leaf.serial_number}
 
 
-@pytest.mark.long
 def test_revoking_without_a_crl_listener_fails(account: str, shell: Shell, tmp_path: Path) -> None:
     with running(tmp_path) as endpoint:
         root = Authority.root(client(endpoint, "acm-pca", account))

@@ -86,7 +86,7 @@ def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
     ("command", "expected"),
     [
         ("user rotate-key dave --now --force", "----"),
-        pytest.param("user end-sessions dave", "----", marks=pytest.mark.long),
+        ("user end-sessions dave", "----"),
         pytest.param("user remove dave --yes", "----", marks=pytest.mark.long),
         ("group leave shop dave", "++--"),
         pytest.param("group remove shop --yes", "++--", marks=pytest.mark.long),

@@ -104,7 +104,6 @@ def test_an_alias_is_not_confused_with_a_similar_one(me: Workstation) -> None:
     assert (status, "formerly" in notes) == (0, False), notes
 
 
-@pytest.mark.long
 def test_revoke_names_a_former_key_after_the_log_is_pruned(tmp_path: Path) -> None:
     with NewServer() as server:
         shares, process = shares_in(server.setup(*SHARES)), server.start()

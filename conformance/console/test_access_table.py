@@ -137,7 +137,6 @@ def test_a_role_s_permission_is_removed_only_in_the_role_s_row(console: Console,
     expect(names(console)).to_have_text(["Root user"])
 
 
-@pytest.mark.long
 def test_a_replica_has_its_own_rows_buttons_and_events(console: Console, account: Account) -> None:
     key, erin = account.key("orders", MultiRegion=True), account.user("erin")
     replica = account.kms.replicate_key(KeyId=key, ReplicaRegion=REPLICA_REGION)["ReplicaKeyMetadata"]["Arn"]

@@ -109,7 +109,6 @@ def test_an_aws_managed_key_has_no_changes(console: Console, example: Example) -
         )
 
 
-@pytest.mark.long
 def test_aliases_tags_and_grants(console: Console, account: Account) -> None:
     key, user = account.key("orders", Tags=[{"TagKey": "old", "TagValue": "1"}]), account.user("bob")
     console.sign_in(account.root, f"keys/{key}?tab=aliases")
@@ -165,7 +164,6 @@ def test_rotation(console: Console, account: Account) -> None:
     assert len(account.kms.list_key_rotations(KeyId=key)["Rotations"]) == 2
 
 
-@pytest.mark.long
 def test_the_policy_form_shows_the_difference_before_it_saves(console: Console, account: Account) -> None:
     key, user = account.key("orders"), account.user("bob")
     console.sign_in(account.root, f"keys/{key}/policy")
@@ -207,7 +205,6 @@ def test_the_policy_editor_keeps_an_invalid_policy_and_reports_a_concurrent_chan
 
 
 @pytest.mark.parametrize("spec", ["SYMMETRIC_DEFAULT", pytest.param("ECC_NIST_P256", marks=pytest.mark.long)])
-@pytest.mark.long
 def test_import_with_the_commands_on_the_page(console: Console, account: Account, tmp_path: Path, spec: str) -> None:
     usage = "ENCRYPT_DECRYPT" if spec == "SYMMETRIC_DEFAULT" else "SIGN_VERIFY"
     key = account.key("imported", Origin="EXTERNAL", KeySpec=spec, KeyUsage=usage)

@@ -99,7 +99,6 @@ def test_create_and_edit_without_losing_the_key(console: Console, account: Accou
     assert history(ssm, name)[-1].items() >= {**theirs, "Value": "mine", "Version": 2}.items()
 
 
-@pytest.mark.long
 def test_versions_labels_key_tags_and_deletion(console: Console, account: Account) -> None:
     ssm, key = account.client("ssm"), account.describe(account.key("orders"))["Arn"]
     put(ssm, "token", Tags=tag_list(old="1"))

@@ -216,9 +216,9 @@ def test_no_step_of_a_role_s_deletion_gives_back_a_right(console: Console, accou
     "change",
     [
         "key",
-        pytest.param("group", marks=pytest.mark.long),
+        "group",
         pytest.param("policy", marks=pytest.mark.long),
-        pytest.param("managed", marks=pytest.mark.long),
+        "managed",
         pytest.param("trust", marks=pytest.mark.long),
         "role",
     ],

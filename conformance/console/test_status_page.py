@@ -231,7 +231,6 @@ def test_the_page_shows_the_lines_of_the_command(browser: Browser, site: Site, t
         check_accessible(console)
 
 
-@pytest.mark.long
 def test_a_revocation_without_a_copy_is_shown_as_a_failure(browser: Browser, site: Site) -> None:
     main = site.begin(add_console(site.single("a")))
     key = new_key(main).split("/")[-1]

@@ -206,7 +206,6 @@ def test_changes_and_refusals_are_audited_without_secrets(server: Server) -> Non
         assert not any(form in read_plain(path) for path in written for form in (share, share.hex().encode()))
 
 
-@pytest.mark.long
 def test_invalid_requests_name_their_cause_and_change_nothing(server: Server) -> None:
     server.keep("one", server.file("initial").read_text().split()[0])
     server.keep("mistyped", server.file("initial").read_text()[:-10])

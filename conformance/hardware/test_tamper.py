@@ -68,7 +68,6 @@ def test_a_hold_outlasts_restarts_and_too_few_shares(own_server: Server) -> None
     assert len(audited(server.node, "BeginSealHold")) == 1
 
 
-@pytest.mark.long
 def test_an_alarm_that_a_slot_survives_is_a_failure(own_server: Server, tpm: Swtpm) -> None:
     server, node = own_server, own_server.node
     server.configure(tpm=tpm)

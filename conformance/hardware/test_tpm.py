@@ -27,7 +27,6 @@ def test_restarts_need_no_operator_and_leave_nothing_in_the_tpm(server: Server, 
     assert tpm.handles() == []
 
 
-@pytest.mark.long
 def test_neither_the_bus_nor_the_service_sees_the_secret(server: Server, tpm: Swtpm) -> None:
     if os.geteuid() != 0:
         pytest.skip("only root can read the memory of the server")
@@ -46,7 +45,6 @@ def test_neither_the_bus_nor_the_service_sees_the_secret(server: Server, tpm: Sw
     assert bytes(tpm.socket) in memory
 
 
-@pytest.mark.long
 def test_an_extended_pcr_keeps_the_server_sealed_until_the_next_boot(server: Server, tpm: Swtpm) -> None:
     server.add("tpm", "--tpm", "--pcrs", "7")
     tpm.extend(8)
@@ -124,7 +122,6 @@ def test_shares_open_a_backup_on_a_machine_with_another_tpm(server: Server, fold
         assert server.restart() == "replacement"
 
 
-@pytest.mark.long
 def test_a_pin_slot_needs_a_person_and_a_wrong_pin_counts_once(server: Server, tpm: Swtpm) -> None:
     server.add("tpm", "--tpm", "--ask-pin", secret="the right PIN")
     server.restart_sealed("run `strongroom unseal")

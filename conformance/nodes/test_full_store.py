@@ -52,7 +52,6 @@ def new_key(node: Node) -> str:
     return str(node.connect("kms").create_key()["KeyMetadata"]["KeyId"])
 
 
-@pytest.mark.long
 def test_owners_can_end_access(nodes: Nodes) -> None:
     [node] = nodes
     kms, root = node.connect("kms"), Authority.root(node.connect("acm-pca"))

@@ -111,7 +111,6 @@ def test_the_backup_does_not_outlast_its_seal(nodes: Nodes, monkeypatch: pytest.
     assert not (node.data / BACKUP).exists()
 
 
-@pytest.mark.long
 def test_a_sealed_server_removes_a_backup_with_another_seal(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     _, node = unpack(nodes, monkeypatch, "56d01280-server")
     # This is what a server leaves that is killed just after it has replaced its seal.

@@ -44,7 +44,6 @@ def test_one_of_several_folders_is_not_recovered_as_if_it_had_all_keys(site: Sit
     assert_decrypts(new, *ciphertexts)
 
 
-@pytest.mark.long
 def test_a_standby_remembers_that_the_target_is_unshared_although_that_file_is_damaged(site: Site) -> None:
     first = site.begin(site.node("a"))
     site.admit(second := site.node("b", folder="own"))
@@ -85,7 +84,6 @@ def test_the_shared_folder_is_not_recovered_after_a_leader_has_left_it(site: Sit
     assert "another node" in str(recovery(site.single("new"), backup, "--keep", "journal")["doubts"])
 
 
-@pytest.mark.long
 def test_a_folder_with_another_file_of_the_same_number_is_not_shared(site: Site) -> None:
     first = site.begin(site.node("a"))
     # The running server keeps replacing the files of its audit archive.

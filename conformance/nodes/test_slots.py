@@ -49,7 +49,6 @@ def test_a_slot_stays_until_every_node_has_opened_another(servers: list[Server])
     assert len({server.seal_path.read_bytes() for server in servers}) == 1
 
 
-@pytest.mark.long
 def test_a_node_that_is_killed_before_it_installs_a_change_does_so_when_it_returns(servers: list[Server]) -> None:
     *_, victim = ordered = by_role(servers)
     assert interrupt(ordered, victim.node, "remove", 1, "hsm.seal.new")

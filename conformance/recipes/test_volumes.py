@@ -269,7 +269,6 @@ def test_an_interrupted_copy_leaves_the_original_intact(
     assert machine.plaintext("target") == CONTENT
 
 
-@pytest.mark.long
 @needs_root
 def test_a_paused_reencryption_is_not_a_copy(machine: Machine) -> None:
     machine.encrypted("volume")
@@ -661,8 +660,7 @@ def test_readers_report_a_locked_image(machine: Machine) -> None:
         assert "is locked" in machine.run(f"! flock plain strongroom-volume {command} plain")
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("failure", ["false", "kill -TERM $PPID"])
+@pytest.mark.parametrize("failure", ["false", pytest.param("kill -TERM $PPID", marks=pytest.mark.long)])
 def test_a_failed_key_change_does_not_claim_the_old_key(machine: Machine, failure: str) -> None:
     machine.encrypted("volume")
     new = machine.kms.create_key()["KeyMetadata"]["Arn"]

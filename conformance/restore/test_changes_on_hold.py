@@ -118,7 +118,6 @@ def test_a_recovery_with_the_machine_id_and_path_of_a_running_server_on_hold_is_
     assert key_state(main, key) == "Enabled"
 
 
-@pytest.mark.long
 def test_a_copy_that_an_operator_has_restored_leaves_nothing_in_the_target_of_a_stopped_original(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -194,7 +193,6 @@ def test_no_standby_or_earlier_restore_passes_over_the_changes_of_a_hold(site: S
     wait(second_site, lambda: "DisabledException" in error_of(lambda: assert_decrypts(second_site, ciphertext)))
 
 
-@pytest.mark.long
 def test_a_restored_server_is_no_longer_ready_once_its_serving_standby_is_promoted(site: Site) -> None:
     main = site.begin(site.single("a"))
     second_site = serving(site)
@@ -223,7 +221,6 @@ def test_a_server_that_has_recovered_by_itself_serves_nothing_once_its_standby_i
         assert "ServiceUnavailable" in error_of(lambda: assert_decrypts(main, ciphertext))
 
 
-@pytest.mark.long
 def test_a_recovered_server_that_starts_without_its_target_finds_a_promotion_when_that_returns(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby = create_standby(site.single("b"))
@@ -252,7 +249,6 @@ def test_a_recovered_server_serves_nothing_once_another_goes_on(site: Site, succ
     new_key(other)
 
 
-@pytest.mark.long
 def test_a_server_that_is_busy_on_hold_is_resumed_without_a_choice(site: Site) -> None:
     main = site.begin(site.single("a"))
     recover_unattended(main)

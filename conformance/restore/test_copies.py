@@ -267,7 +267,6 @@ def test_a_server_without_a_journal_deletes_no_key_that_another_history_has_save
         wait(main, lambda: not keys(main))
 
 
-@pytest.mark.long
 def test_a_running_server_without_a_journal_reports_a_fork_until_it_is_resumed(site: Site) -> None:
     main, clock = site.single("a", journal="off", interval="1h"), MovedClock(site.folder)
     main.program = clock.program
@@ -444,7 +443,7 @@ def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_origin
     assert {new_key(main)} == keys(site.restored("b"))
 
 
-@pytest.mark.parametrize("mode", ["required", pytest.param("off", marks=pytest.mark.long)])
+@pytest.mark.parametrize("mode", ["required", "off"])
 def test_a_moved_server_begins_a_history_and_destroys_nothing_until_it_is_resumed(site: Site, mode: str) -> None:
     (main := site.begin(site.single("a", journal=mode))).stop()
     moved, before = copy_of(site, main, journal=mode), contents(site.target)
@@ -476,7 +475,6 @@ def test_a_standby_has_the_keys_of_a_server_that_was_reverted_and_resumed(site: 
     assert_decrypts(standby, *ciphertexts)
 
 
-@pytest.mark.long
 def test_a_bad_record_leaves_no_default_until_the_server_has_replaced_it(site: Site) -> None:
     destroy(main := site.begin(site.single("a")))
     assert "S3 objects" in {omitted["data"] for omitted in recovery(main)["not_restored"]}

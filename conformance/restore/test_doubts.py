@@ -2,7 +2,6 @@
 
 import shutil
 
-import pytest
 from journal_site import Site, new_key, recovery, unwritable, wait, wait_for_copy
 from moved_clock import MovedClock
 from nodes import Node
@@ -26,7 +25,6 @@ def verifies(node: Node) -> bool:
     return node.attempt("backup", "verify").returncode == 0
 
 
-@pytest.mark.long
 def test_a_journal_that_ends_in_the_future_fails_the_check_of_a_promotion(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby = create_standby(site.single("b"))
@@ -53,7 +51,6 @@ def test_age_fails_a_check_only_of_the_live_target(site: Site) -> None:
     assert "ended 90 days ago" in str(recovery(late)["doubts"])
 
 
-@pytest.mark.long
 def test_the_dry_run_of_a_promotion_fails_if_the_journal_has_stopped(site: Site) -> None:
     site.begin(site.single("a")).stop()
     standby = site.single("b")
@@ -112,7 +109,6 @@ def test_a_restart_does_not_hide_an_uncopied_revocation(site: Site) -> None:
         assert "revocation" not in main.reports("journal_failing")["cause"]
 
 
-@pytest.mark.long
 def test_an_uncopied_revocation_fails_a_drill_on_every_node(site: Site) -> None:
     site.etcd.start()
     first = site.begin(site.node("a"))

@@ -34,7 +34,6 @@ def test_no_key_is_lost_and_restore_and_promotion_finish(site: Site, proxy: Faul
     assert set(FAILURES) <= set(proxy.counts) and set(STALLS) & set(proxy.counts)
 
 
-@pytest.mark.long
 def test_a_key_is_copied_despite_each_fault_of_its_upload(site: Site, proxy: FaultyProxy) -> None:
     main = site.begin(site.single("a"))
     created = set()

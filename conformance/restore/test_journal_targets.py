@@ -30,7 +30,7 @@ def assert_refuses_keys(node: Node) -> None:
 
 
 # Version 0.7.0 accepted keys without a copy under this setting, which its `setup` wrote.
-@pytest.mark.parametrize("mode", [None, pytest.param("preferred", marks=pytest.mark.long)])
+@pytest.mark.parametrize("mode", [None, "preferred"])
 def test_a_full_target_is_reported_and_the_journal_catches_up(site: Site, mode: str | None) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     main, copy = site.single("a", journal="preferred"), site.single("b")
@@ -107,7 +107,6 @@ def test_a_new_leader_does_not_write_into_an_empty_mount_point(site: Site) -> No
     assert list(site.target.iterdir()) == []
 
 
-@pytest.mark.long
 def test_a_resumed_server_does_not_write_into_an_empty_mount_point(site: Site) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     main, copy = site.single("a"), site.single("b")

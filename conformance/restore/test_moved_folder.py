@@ -14,7 +14,7 @@ FUNCTION = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
 QUIET_SECONDS = 3
 
 
-@pytest.mark.parametrize("has_target", [True, pytest.param(False, marks=pytest.mark.long)])
+@pytest.mark.parametrize("has_target", [True, False])
 def test_it_continues_no_rotation_until_it_is_resumed(site: Site, has_target: bool) -> None:
     def configured(node: Node) -> Node:
         if not has_target:

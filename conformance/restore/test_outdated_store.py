@@ -154,7 +154,6 @@ def test_the_changes_of_a_test_copy_can_be_discarded(site: Site) -> None:
     staging.reports("history_forked", "is a copy")
 
 
-@pytest.mark.long
 def test_an_original_serves_nothing_even_before_the_first_change_of_its_successor(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, new_key(main))
@@ -370,7 +369,6 @@ def test_a_backup_of_a_test_copy_discards_nothing_unasked(site: Site) -> None:
     assert "--keep" in site.single("c").command("recover", saved, "--secret-file", "../secret", "--yes", status=1)
 
 
-@pytest.mark.long
 def test_a_hold_keeps_a_fork(site: Site) -> None:
     main, _ = forked_server(site)
     main.stop()

@@ -6,7 +6,7 @@ from parameter_clients import below, described, history, put, tag_list, tags_of,
 from recovering import back_up, recover
 
 
-@pytest.mark.parametrize("last", ["/a/long", pytest.param("/a/reused", marks=pytest.mark.long)])
+@pytest.mark.parametrize("last", ["/a/long", "/a/reused"])
 def test_a_deleted_disk_loses_no_confirmed_parameter(site: Site, last: str) -> None:
     node = site.begin(site.single("a"))
     ssm, key = node.connect("ssm"), new_key(node)

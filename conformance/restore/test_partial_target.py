@@ -166,7 +166,6 @@ def test_a_reverted_store_serves_nothing_although_the_end_of_its_journal_is_unre
     assert key_state(main, key) == "Disabled"
 
 
-@pytest.mark.long
 def test_a_reverted_store_catches_up_although_the_records_cannot_be_listed(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     (main.data / "restore-hold").touch()
@@ -181,7 +180,6 @@ def test_a_reverted_store_catches_up_although_the_records_cannot_be_listed(site:
         assert key_state(main, key) == "Disabled"
 
 
-@pytest.mark.long
 def test_a_clone_is_not_resumed_on_an_empty_mount_point(site: Site) -> None:
     (main := site.begin(site.single("a"))).stop()
     clone = copy_of(site, main)

@@ -72,7 +72,7 @@ def sign_twice(transit: Client) -> list[str]:
     return [first, transit.sign_data("s", TEXT)["data"]["signature"]]
 
 
-@pytest.mark.parametrize("journal", ["required", pytest.param("off", marks=pytest.mark.long)])
+@pytest.mark.parametrize("journal", ["required", "off"])
 def test_the_versions_of_a_signing_key_come_back(site: Site, tmp_path: Path, journal: str) -> None:
     node, _, ours = begin(site, tmp_path, journal)
     ours.create_key("s", key_type="ecdsa-p256")

@@ -103,7 +103,6 @@ def test_resume_waits_for_a_backup_that_reads_the_audit_log(site: Site) -> None:
     changes.assert_recovered(main)
 
 
-@pytest.mark.long
 def test_a_former_target_that_was_left_does_not_confirm_a_reverted_store(site: Site) -> None:
     main = site.begin(site.single("a"))
     key = new_key(main)
@@ -138,7 +137,6 @@ def test_a_marked_journal_under_another_path_does_not_confirm_a_reverted_store(s
     changes.recover(main)
 
 
-@pytest.mark.long
 def test_a_marked_journal_that_is_copied_back_does_not_confirm_a_reverted_store(site: Site) -> None:
     main, former = site.begin(site.single("a")), site.target
     key = new_key(main)

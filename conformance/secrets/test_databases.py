@@ -336,7 +336,7 @@ def test_postgresql_needs_no_superuser_and_the_original_owns_new_tables(site: Si
     assert postgresql.accepts(site.rotate(postgresql, SINGLE, arn))
 
 
-@pytest.mark.parametrize(("own", "other"), [("", "_clone"), pytest.param("_clone", "", marks=pytest.mark.long)])
+@pytest.mark.parametrize(("own", "other"), [("", "_clone"), ("_clone", "")])
 def test_a_similar_name_gives_no_access_to_another_user(site: Site, database: Database, own: str, other: str) -> None:
     name = token()
     unrelated = database.create_user(name + other, "untouched")

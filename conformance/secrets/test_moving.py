@@ -184,7 +184,6 @@ def test_a_version_gets_no_number_that_is_used_or_invalid(me: Workstation, numbe
         secrets.put_secret_value(SecretId="a", SecretString="second")
 
 
-@pytest.mark.long
 def test_an_import_lists_what_it_leaves_behind(bao: Client, me: Workstation, vault_port: str) -> None:
     def note() -> str:
         return str(me.json("secret import --from-vault lossy")["secrets"][0]["note"])
@@ -242,7 +241,6 @@ def test_an_import_leaves_no_gap_that_the_source_could_fill(bao: Client, me: Wor
     assert actions(me, "--from-vault hidden") == {"hidden/a": "changed"}
 
 
-@pytest.mark.long
 def test_a_full_path_drops_versions_only_if_its_source_does(bao: Client, me: Workstation) -> None:
     def retention(name: str) -> str:
         [tag] = me.client("secretsmanager").describe_secret(SecretId=f"full/{name}")["Tags"]

@@ -285,7 +285,6 @@ def test_a_replica_follows_a_rollback_to_a_version_under_a_former_key(
     assert value(remote, "app") == "first"
 
 
-@pytest.mark.long
 def test_a_replica_is_in_sync_only_with_all_kept_versions(secrets: Client, remote: Client, arn: str) -> None:
     versions = put_versions(secrets, 204)
     replicate(secrets)

@@ -243,7 +243,7 @@ def test_the_named_key_governs_its_versions(port: Port, me: Workstation, name: s
         pytest.param("mac/-v2", False, None, marks=pytest.mark.long),
         pytest.param("mac", False, "aws kms delete-alias --alias-name alias/mac", marks=pytest.mark.long),
         ("mac", True, "cannot confirm that version 2"),
-        pytest.param("mac/-v1", True, "IncorrectKeyMaterial", marks=pytest.mark.long),
+        ("mac/-v1", True, "IncorrectKeyMaterial"),
     ],
 )
 def test_an_import_trusts_no_key_that_another_has_prepared(

@@ -161,7 +161,6 @@ def test_a_revoked_session_ends_and_no_other_does(port: Production, me: Workstat
     eventually(lambda: port.server.operate("audit", "list", "--json").count("RevokeVaultSession") == 3)
 
 
-@pytest.mark.long
 def test_the_agent_logs_in_with_each_method(port: Production, me: Workstation) -> None:
     add_role(port, "pod", "shop")
     port.server.client("secretsmanager").create_secret(Name="shop/db", SecretString='{"password": "hunter2"}')

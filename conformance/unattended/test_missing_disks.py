@@ -20,7 +20,7 @@ def server() -> Iterator[Supervised]:
     "evidence",
     [
         pytest.param("no mount point", marks=pytest.mark.long),
-        pytest.param("fstab", marks=pytest.mark.long),
+        "fstab",
         "earlier use",
     ],
 )

@@ -168,7 +168,6 @@ def test_a_changed_unseal_file_is_checked_and_tried_without_a_signal(server: Ser
     server.check_data()
 
 
-@pytest.mark.long
 def test_each_device_is_checked_although_another_source_works(server: Server, folder: pathlib.Path) -> None:
     watch = Watch.of(server.node)
     with Swtpm(folder / "tpm") as tpm, SoftToken(folder / "token") as token:
