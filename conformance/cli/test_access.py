@@ -127,6 +127,7 @@ def test_an_application_role_decrypts_in_its_context_and_nothing_else(tmp_path):
     fails("AccessDenied", "iam", "list-users", by=session)
 
 
+@pytest.mark.long
 def test_another_account_needs_the_key_policy_and_its_own_identity_policy():
     arn, caller = user("visitor")
     secret = key(by=OTHER_ROOT)
@@ -161,6 +162,7 @@ def test_another_account_needs_the_key_policy_and_its_own_identity_policy():
     assert unseen in fails("AccessDeniedException", *encrypt(secret["Arn"]), by=caller)
 
 
+@pytest.mark.long
 def test_revocation_takes_effect_before_it_answers():
     secret = key()
     _, caller = user("leaver", EVERYTHING)

@@ -32,7 +32,8 @@ def public() -> Iterator[pathlib.Path]:
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can run programs as other users")
 @pytest.mark.parametrize(
-    ("umask", "mode", "server_groups"), [(0o027, 0o2750, []), (0o077, 0o2750, []), (0o077, 0o750, [SOCKET_GROUP])]
+    ("umask", "mode", "server_groups"),
+    [(0o027, 0o2750, []), pytest.param(0o077, 0o2750, [], marks=pytest.mark.long), (0o077, 0o750, [SOCKET_GROUP])],
 )
 def test_the_group_of_the_sockets_connects(
     public: pathlib.Path, umask: int, mode: int, server_groups: list[int]

@@ -78,6 +78,7 @@ def created(owner: Owner) -> Cluster:
     return cluster
 
 
+@pytest.mark.long
 def test_a_file_outlives_the_hsms_that_encrypted_it(tmp_path_factory: pytest.TempPathFactory) -> None:
     if not shutil.which("java"):
         pytest.skip("there is no Java")

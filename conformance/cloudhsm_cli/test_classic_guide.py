@@ -47,6 +47,7 @@ def link_tools(folder: pathlib.Path) -> None:
         (folder / name).symlink_to(os.environ["STRONGROOM"])
 
 
+@pytest.mark.long
 def test_the_guide_leads_to_a_verified_signature(tmp_path_factory: pytest.TempPathFactory) -> None:
     # The path must be short enough for sockets.
     shell = Shell(tmp_path_factory.mktemp("t"))

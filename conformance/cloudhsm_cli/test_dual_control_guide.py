@@ -122,6 +122,7 @@ def check_votes(clinic: Clinic) -> None:
     assert voters == list(ADMINS + APPROVERS), printed
 
 
+@pytest.mark.long
 def test_the_guide_leads_from_nothing_to_the_answers_for_an_auditor() -> None:
     with NewServer() as server:
         clinic = Clinic(server)

@@ -3,12 +3,14 @@
 import pathlib
 from functools import partial
 
+import pytest
 from approvers import Approvers, awaited
 from console_page import Console, check_accessible_in_light_and_dark_and_narrow
 from console_server import Account, ConsoleServer
 from playwright.sync_api import expect
 
 
+@pytest.mark.long
 def test_a_pending_request_is_listed_until_it_is_used(
     console: Console, account: Account, server: ConsoleServer, tmp_path: pathlib.Path
 ) -> None:

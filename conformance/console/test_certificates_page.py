@@ -1,11 +1,13 @@
 """Searching and revoking the certificates of a CA."""
 
+import pytest
 from authorities import Authority, csr, days
 from console_page import Console
 from console_server import Account
 from playwright.sync_api import expect
 
 
+@pytest.mark.long
 def test_certificates_are_found_and_revoked(console: Console, account: Account) -> None:
     root = Authority.root(account.client("acm-pca"))
     late = root.issue(csr(names=("db.example.com",), subject="CN=db"), Validity=days(60))

@@ -61,6 +61,7 @@ def test_every_name_finds_exactly_its_events(events: NamedEvents, server: Consol
     events.check()
 
 
+@pytest.mark.long
 def test_the_console_finds_and_exports_a_key_and_a_person(
     console: Console, events: NamedEvents, server: ConsoleServer
 ) -> None:

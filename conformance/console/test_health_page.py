@@ -1,5 +1,6 @@
 """The health conditions on the Status page."""
 
+import pytest
 from authorities import Authority, days
 from console_page import Console
 from console_server import Account, ConsoleServer
@@ -7,6 +8,7 @@ from deployment import eventually
 from playwright.sync_api import expect
 
 
+@pytest.mark.long
 def test_an_account_sees_its_own_conditions_and_no_others(console: Console, server: ConsoleServer) -> None:
     owner, other = Account(server), Account(server)
     own, foreign = (Authority.pending(account.client("acm-pca"), "Root") for account in (owner, other))

@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import console_server
 import kmip_service
+import pytest
 from access_api import AccessApi
 from clients import refused
 from console_example import MARKUP
@@ -36,6 +37,7 @@ def run(account: Account, caller: Json, command: str, status: int = 0) -> subpro
     return result
 
 
+@pytest.mark.long
 def test_an_auditor_counts_sorts_filters_and_exports(
     console: Console, account: Account, tmp_path: pathlib.Path
 ) -> None:

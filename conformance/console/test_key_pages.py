@@ -356,6 +356,7 @@ def test_deletion_checks_every_secret(console: Console, account: Account) -> Non
     expect(console.main).not_to_contain_text("Some resources could not be checked")
 
 
+@pytest.mark.long
 def test_deletion_finds_older_secret_versions_and_callers_that_fail(console: Console, account: Account) -> None:
     old, new = account.key("old"), account.key("new")
     secrets = account.client("secretsmanager")

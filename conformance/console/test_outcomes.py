@@ -256,6 +256,7 @@ def test_explain_access_takes_the_name_of_a_key_secret_or_parameter(console: Con
         expect(console.main).not_to_contain_text("Not allowed")
 
 
+@pytest.mark.long
 def test_signing_out_asks_before_another_tab_loses_an_edit(console: Console, account: Account) -> None:
     console.sign_in(account.root, "secrets?create")
     other = console.new_tab()

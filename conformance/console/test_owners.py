@@ -190,9 +190,8 @@ def test_an_owner_who_cannot_use_a_resource_can_neither_give_nor_remove_access(
     expect(row(console, "user/erin").get_by_role("button", name="Remove")).to_have_count(0)
 
 
-@pytest.mark.parametrize(
-    "way", [pytest.param("revoke", marks=pytest.mark.long), "delete", pytest.param("policy", marks=pytest.mark.long)]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("way", ["revoke", "delete", "policy"])
 def test_an_ownership_ends_only_with_a_choice_about_its_shares(
     console: Console, account: Account, lead: Json, way: str, tmp_path: Path
 ) -> None:

@@ -220,7 +220,7 @@ def test_no_step_of_a_role_s_deletion_gives_back_a_right(console: Console, accou
         pytest.param("policy", marks=pytest.mark.long),
         "managed",
         pytest.param("trust", marks=pytest.mark.long),
-        "role",
+        pytest.param("role", marks=pytest.mark.long),
     ],
 )
 def test_a_change_ends_the_sessions_that_derive_from_it(console: Console, account: Account, change: str) -> None:

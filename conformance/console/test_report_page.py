@@ -27,6 +27,7 @@ def export(console: Console, label: str, folder: Path) -> Path:
     return path
 
 
+@pytest.mark.long
 def test_an_auditor_reads_exports_and_prints_the_report(console: Console, account: Account, tmp_path: Path) -> None:
     add_recent_keys(account)
     console.sign_in(auditor(account), "report")

@@ -248,6 +248,7 @@ def test_tags_are_added_and_removed(console: Console, account: Account) -> None:
     assert secrets.describe_secret(SecretId="database")["Tags"] == [{"Key": "team", "Value": "shop"}]
 
 
+@pytest.mark.long
 def test_a_change_of_key_says_which_versions_stay_behind(console: Console, account: Account) -> None:
     secrets, old = account.client("secretsmanager"), account.key("old")
     account.key("new")

@@ -43,9 +43,8 @@ def denials(account: Account) -> list[str]:
     return [event["EventName"] for event in account.access.search_events(Outcome="denied")["Events"]]
 
 
-@pytest.mark.parametrize(
-    "way", [pytest.param(way, marks=() if way == "keyboard" else pytest.mark.long) for way in Visitor.WAYS]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("way", Visitor.WAYS)
 def test_a_lead_shares_one_secret_and_a_colleague_reads_only_that(
     browser: Browser, console: Console, account: Account, way: str, tmp_path: Path
 ) -> None:

@@ -30,6 +30,7 @@ def restart(cluster: Cluster) -> None:
     cluster.wait("ACTIVE", len(ZONES))
 
 
+@pytest.mark.long
 def test_totals_equal_the_calls_across_a_failover_and_a_restart(cluster: Cluster, java: list[str]) -> None:
     owner, pipe = cluster.owner, subprocess.PIPE
     variables = {"STRONGROOM_PKCS11": cluster.configuration, "STRONGROOM_PKCS11_MODULE": owner.module}

@@ -39,6 +39,7 @@ def wait_for_due_deliveries(node: Node, history: History) -> None:
         wait_for_round(name)
 
 
+@pytest.mark.long
 def test_a_reverted_node_keeps_its_earlier_and_later_calls(folder: pathlib.Path) -> None:
     stream = f'syslog = {{ socket = "{folder / "syslog"}" }}\n'
     with syslog(folder / "syslog") as messages, cluster(folder, "ab", stream) as nodes:

@@ -119,6 +119,7 @@ def test_concurrent_changes_reach_every_hsm_before_they_return(nodes: Nodes, zon
         list(pool.map(write, range(3)))
 
 
+@pytest.mark.long
 def test_five_of_thirty_wrong_passwords_are_compared(nodes: Nodes, zones: Zones) -> None:
     zones.remote().add_user("guessed")
     assert guess_everywhere(zones, "guessed", USER) == {INCORRECT: 5, LOCKED: 25}
@@ -210,6 +211,7 @@ def test_an_hsm_whose_service_is_paused_refuses_a_deleted_user(nodes: Nodes, zon
         assert [node.hsm_processes() for node in nodes] == processes
 
 
+@pytest.mark.long
 def test_an_hsm_that_was_cut_off_catches_up_without_a_restart(nodes: Nodes, zones: Zones) -> None:
     away, other = nodes.followers()
     processes = away.hsm_processes()
@@ -229,6 +231,7 @@ def test_an_hsm_that_was_cut_off_catches_up_without_a_restart(nodes: Nodes, zone
     assert away.hsm_processes() == processes
 
 
+@pytest.mark.long
 def test_a_program_keeps_signing_when_any_node_dies(nodes: Nodes, zones: Zones) -> None:
     with zones.remote().session("alice") as session:
         signer = Signer(session, SigningKey(session))

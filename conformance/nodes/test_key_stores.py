@@ -75,6 +75,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         yield Site(nodes, proxy, gateways, zones, store)
 
 
+@pytest.mark.long
 def test_access_to_a_cluster_ends_on_every_node(site: Site) -> None:
     store, zones, calls = site.store, site.zones, site.calls(site.store)
 

@@ -61,6 +61,7 @@ def run_together(*tasks: Callable[[], object]) -> None:
         raise BaseExceptionGroup("some tasks failed", errors)
 
 
+@pytest.mark.long
 def test_no_node_denies_a_connection_that_another_has_reported(nodes: Nodes) -> None:
     current, _, lagging = nodes
     kms, lagging_kms = patient(current.connect("kms")), patient(lagging.connect("kms"))
@@ -156,6 +157,7 @@ def test_no_node_rejects_a_mac_that_another_has_made_with_a_new_version(nodes: N
     assert lagging_kms.verify_mac(Mac=kms.generate_mac(**arguments)["Mac"], **arguments)["MacValid"]
 
 
+@pytest.mark.long
 def test_no_node_lacks_a_secret_version_that_another_has_described(nodes: Nodes) -> None:
     current, _, lagging = nodes
     secrets, lagging_secrets = current.connect("secretsmanager"), lagging.connect("secretsmanager")

@@ -112,6 +112,7 @@ def test_the_condition_ends_when_the_nodes_share_a_folder(site: Site, mode: str)
     assert recovery(first, "--drill")["may_lack_keys"] == (mode == "off")
 
 
+@pytest.mark.long
 def test_everything_decrypts_after_two_staging_copies_and_the_loss_of_all_nodes(site: Site) -> None:
     first = site.begin(site.node("a"))
     site.admit(second := site.node("b"))

@@ -19,6 +19,7 @@ def expect_consecutive_successes(workload: Workload) -> None:
     until(lambda: errors[start:][-CONSECUTIVE_CALLS:], lambda newest: newest == [None] * CONSECUTIVE_CALLS)
 
 
+@pytest.mark.long
 def test_calls_and_changes_succeed_while_each_node_is_dead(folder: pathlib.Path) -> None:
     with running(folder) as nodes:
         workload = Workload(nodes, start_documented_haproxy(nodes))
@@ -33,6 +34,7 @@ def test_calls_and_changes_succeed_while_each_node_is_dead(folder: pathlib.Path)
         workload.check()
 
 
+@pytest.mark.long
 def test_calls_succeed_without_etcd_before_and_after_a_restart(folder: pathlib.Path) -> None:
     with running(folder) as nodes:
         workload, leader = Workload(nodes, start_documented_haproxy(nodes)), nodes.leader()

@@ -32,14 +32,17 @@ from stored_access import (
 from stored_checks import check_audit_log, check_reads
 from stored_services import site
 
-# Every change opens a folder and a journal of each stored version, and the backups and snapshots of these commits.
+# Every change opens a folder of each stored version, the newest journal, and the backups and snapshots of these
+# commits. `restore/test_stored_journal.py` opens the journals of the other versions.
 QUICK_COMMITS = {"56d01280"}
 COMMITS = [pytest.param(commit, marks=() if commit in QUICK_COMMITS else pytest.mark.long) for commit in VERSIONS]
 NEWEST_OF_VERSION = {version: commit for commit, version in VERSIONS.items()}
-ONE_PER_VERSION = {
-    commit: pytest.param(commit, marks=() if commit == NEWEST_OF_VERSION[version] else pytest.mark.long)
+ONE_PER_VERSION = [
+    pytest.param(commit, marks=() if commit == NEWEST_OF_VERSION[version] else pytest.mark.long)
     for commit, version in VERSIONS.items()
-}
+]
+NEWEST = NEWEST_OF_VERSION[max(NEWEST_OF_VERSION)]
+NEWEST_ONLY = {commit: pytest.param(commit, marks=() if commit == NEWEST else pytest.mark.long) for commit in VERSIONS}
 
 
 @pytest.fixture
@@ -48,7 +51,7 @@ def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
         yield nodes
 
 
-@pytest.mark.parametrize("commit", list(ONE_PER_VERSION.values()))
+@pytest.mark.parametrize("commit", ONE_PER_VERSION)
 def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     api = stored.open()
@@ -63,7 +66,7 @@ def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: p
     check_audit_log(api.node, stored.known)
 
 
-@pytest.mark.parametrize("commit", [commit for commit, version in VERSIONS.items() if version > 2])
+@pytest.mark.parametrize("commit", [NEWEST_ONLY[commit] for commit, version in VERSIONS.items() if version > 2])
 def test_stored_permissions_can_be_revoked_and_shared_and_still_end(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str
 ) -> None:
@@ -118,7 +121,7 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(
 
 
 @pytest.mark.parametrize("kind", ["server", pytest.param("etcd", marks=pytest.mark.long)])
-@pytest.mark.parametrize("commit", [ONE_PER_VERSION[commit] for commit, version in VERSIONS.items() if version > 1])
+@pytest.mark.parametrize("commit", [NEWEST_ONLY[commit] for commit, version in VERSIONS.items() if version > 1])
 def test_a_journal_recovers_every_resource(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str, kind: str
 ) -> None:

@@ -305,8 +305,9 @@ def check_secrets(server: ConsoleServer, seed: int) -> collections.Counter[str]:
     return seen
 
 
+@pytest.mark.long
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 22), marks=pytest.mark.long)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(2), range(2, 22)], ids=["few", "many"])
 def test_the_readers_of_secrets_agree_with_real_calls(tmp_path: Path, seeds: range) -> None:
     with running(tmp_path) as server:
         seen = sum((check_secrets(server, seed) for seed in seeds), collections.Counter[str]())

@@ -119,7 +119,11 @@ def wait_for_archive(site: Site, node: Node) -> None:
 
 @pytest.mark.parametrize(
     ("site", "names"),
-    [("folder", ""), pytest.param("bucket", "", marks=pytest.mark.long), ("folder", "ab")],
+    [
+        ("folder", ""),
+        pytest.param("bucket", "", marks=pytest.mark.long),
+        pytest.param("folder", "ab", marks=pytest.mark.long),
+    ],
     indirect=["site"],
 )
 def test_a_recovery_finds_and_verifies_all_but_the_last_seconds(site: Site, names: str) -> None:

@@ -147,9 +147,8 @@ def test_a_segment_without_a_copy_is_never_evicted(site: Site, monkeypatch: pyte
     server.assert_complete()
 
 
-@pytest.mark.parametrize(
-    "is_recovered", [False, pytest.param(True, marks=pytest.mark.long)], ids=["own log", "former log"]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("is_recovered", [False, True], ids=["own log", "former log"])
 def test_evicted_segments_follow_a_change_of_the_target(
     site: Site, monkeypatch: pytest.MonkeyPatch, is_recovered: bool
 ) -> None:
@@ -172,9 +171,8 @@ def test_evicted_segments_follow_a_change_of_the_target(
     wait(node, lambda: segments_in(away) <= segments_in(new / archive.name))
 
 
-@pytest.mark.parametrize(
-    "is_recovered", [False, pytest.param(True, marks=pytest.mark.long)], ids=["own log", "former log"]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("is_recovered", [False, True], ids=["own log", "former log"])
 def test_evicted_segments_that_are_lost_become_an_accepted_gap(
     site: Site, monkeypatch: pytest.MonkeyPatch, is_recovered: bool
 ) -> None:

@@ -75,6 +75,7 @@ def test_a_reverted_server_does_not_adopt_the_history_of_another_machine(site: S
     assert live_journals(main) == [journal(main)["name"]]
 
 
+@pytest.mark.long
 def test_a_forked_server_becomes_live_only_when_the_other_has_stopped(site: Site) -> None:
     take_snapshot(main := site.begin(site.single("a")))
     new_key(main)

@@ -17,7 +17,8 @@ def secret_names(node: Node) -> set[str]:
     return {secret["Name"] for secret in node.connect("secretsmanager").list_secrets(MaxResults=100)["SecretList"]}
 
 
-@pytest.mark.parametrize("count", [100, pytest.param(900, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("count", [100, 900])
 def test_no_key_is_lost_and_restore_and_promotion_finish(site: Site, proxy: FaultyProxy, count: int) -> None:
     seed = int(os.environ.get("SEED", random.randrange(1 << 32)))
     print(f"\nSEED={seed}")

@@ -103,6 +103,7 @@ def test_damaged_metrics_keep_no_key_from_a_backup_or_a_restore(site: Site) -> N
     assert "samples were not restored" in printed and keys(main) == {key}
 
 
+@pytest.mark.long
 def test_moved_metrics_outlast_the_first_node(site: Site) -> None:
     main, key = stopped_after_one_encryption(site)
     site.etcd.start()

@@ -30,7 +30,7 @@ def assert_refuses_keys(node: Node) -> None:
 
 
 # Version 0.7.0 accepted keys without a copy under this setting, which its `setup` wrote.
-@pytest.mark.parametrize("mode", [None, "preferred"])
+@pytest.mark.parametrize("mode", [pytest.param(None, marks=pytest.mark.long), "preferred"])
 def test_a_full_target_is_reported_and_the_journal_catches_up(site: Site, mode: str | None) -> None:
     disk = site.enter_context(SmallDisk(site.target, 8))
     main, copy = site.single("a", journal="preferred"), site.single("b")

@@ -27,7 +27,11 @@ def kill_at_upload(proxy: FaultyProxy, node: Node, *parts: str) -> threading.Eve
     return is_killed
 
 
-@pytest.mark.parametrize("upload", [("-r", "/000000000001.journal"), ("/live-",)], ids=["first file", "record"])
+@pytest.mark.parametrize(
+    "upload",
+    [("-r", "/000000000001.journal"), pytest.param(("/live-",), marks=pytest.mark.long)],
+    ids=["first file", "record"],
+)
 @pytest.mark.parametrize(
     "start", [pytest.param("move", marks=pytest.mark.long), pytest.param("resume", marks=pytest.mark.long), "promote"]
 )

@@ -301,6 +301,7 @@ def test_the_guide_moves_a_server_to_a_bigger_disk(site: Site) -> None:
     main.command("audit", "verify")
 
 
+@pytest.mark.long
 def test_a_returning_server_cannot_displace_its_running_successor(site: Site) -> None:
     main = site.begin(site.single("a"))
     wait_for_digest_key(main)

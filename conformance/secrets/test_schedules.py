@@ -185,7 +185,8 @@ def test_a_schedule_rotates_until_it_is_cancelled_or_the_secret_deleted(own_serv
     assert secrets.describe_secret(SecretId=cancelled)["RotationEnabled"] is False
 
 
-@pytest.mark.parametrize("start", ["schedule", pytest.param("call", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("start", ["schedule", "call"])
 def test_a_failed_rotation_stays_overdue_until_one_succeeds(own_server: Server, start: str) -> None:
     secrets, behaviours, arn = own_server.secrets, own_server.function.behaviours, own_server.create_secret()
     own_server.rotate(arn, AutomaticallyAfterDays=30)

@@ -7,6 +7,7 @@ from machines import Network
 COMMANDS_MAX = 10
 
 
+@pytest.mark.long
 @pytest.mark.timeout(1200)
 def test_ten_commands_set_up_three_nodes_whose_keys_outlive_etcd(network: Network) -> None:
     site = Site(network)

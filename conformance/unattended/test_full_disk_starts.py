@@ -36,6 +36,7 @@ def events(node: Node) -> list[dict[str, str]]:
     return [json.loads(line) for line in lines if line.startswith("{")]
 
 
+@pytest.mark.long
 def test_twenty_starts_and_a_pruning_need_no_free_block(site: tuple[Node, SmallDisk]) -> None:
     node, disk = site
     node.start()

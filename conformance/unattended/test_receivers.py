@@ -220,6 +220,7 @@ def test_neither_a_standby_nor_a_copy_resolves_the_main_server_s_alert(
         eventually(lambda: not open_alerts(url, "sealed"))
 
 
+@pytest.mark.long
 def test_a_node_resolves_its_own_alerts_and_those_of_its_site(tmp_path_factory: pytest.TempPathFactory) -> None:
     folder = tmp_path_factory.mktemp("n")
     with alertmanager(folder) as url, Site(folder) as site:

@@ -51,10 +51,9 @@ def delivered_requests(trails: pathlib.Path) -> list[str]:
     return [event["requestID"] for file in files for event in file["Records"] if "requestID" in event]
 
 
+@pytest.mark.long
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize(
-    ("day_count", "round_trips"), [(95, 2), pytest.param(YEAR_DAYS, ROUND_TRIPS_PER_DAY, marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize(("day_count", "round_trips"), [(95, 2), (YEAR_DAYS, ROUND_TRIPS_PER_DAY)])
 def test_months_pass_without_an_operator(
     tmp_path_factory: pytest.TempPathFactory, day_count: int, round_trips: int
 ) -> None:
