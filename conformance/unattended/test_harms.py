@@ -166,12 +166,12 @@ def test_a_deny_is_reported_if_it_can_apply_to_a_recent_call(site: Site) -> None
         locking = save(deny("kms:Encrypt", Condition={operator: {name: value}}))
         site.causes("unusable", "call kms:Encrypt", locking, lambda: kms.encrypt(KeyId=key, Plaintext=VALUE))
     later = deny("kms:*crypt", Condition={"DateGreaterThan": {"aws:CurrentTime": "2097-01-01T00:00:00Z"}})
-    site.causes("unusable", "must meet new conditions to call kms:Encrypt", save(later))
+    site.causes("unusable", "must meet new conditions to call kms:Decrypt, kms:Encrypt", save(later))
     # The same Deny, a narrower one and none take nothing away.
     save(later | {"Sid": "Renamed"})()
     save(later | {"Action": "kms:Encrypt"})()
     save()()
-    save(deny("kms:Decrypt"))()
+    save(deny("kms:Sign"))()
     final = site.causes("unusable", "kms:Encrypt", save(deny("kms:*"), BypassPolicyLockoutSafetyCheck=True))
     assert "Undo" not in final and "recover-key" in final["NextStep"]
 

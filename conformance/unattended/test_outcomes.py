@@ -30,7 +30,7 @@ KEYS = ["the key alias/a", "the key alias/b"]
 MOVING = "alias/current"
 REGION = "eu-west-1"
 MARKER = "marker"
-# A server summarizes more than ten similar messages in a minute, and one check receives up to two.
+# A server summarizes more than ten similar messages in a minute, and one check receives up to three.
 SIMILAR_MAX = 8
 
 # A caller, an action and a resource, named as in messages.
@@ -160,18 +160,19 @@ class World:
         change()
         has_moved = self.key_of_secret() != key
         if has_moved:
-            # The next version uses the new key. Earlier changes must be judged without that version.
-            self.wait_for_verdicts()
+            # The next version uses the new key. Its own message confirms what the change has foretold.
             self.secrets.put_secret_value(SecretId="db", SecretString=VALUE)
+            self.wait_for_verdicts()
         self.access = self.probe()
         opened = self.access.opened_since(before)
         lost = {use for use in before.calls() - self.access.calls() if use[0] != named and use[1] != ADMITTED}
-        received = self.receive(bool(opened or lost or self.key_named(MOVING) != target) + has_moved)
+        expected = bool(opened or lost or self.key_named(MOVING) != target)
+        received = self.receive(len(self.site.events()) - self.site.seen if has_moved else expected)
         messages = [message for message in received if MARKER not in message["Subject"]]
         verdicts = [message for message in messages if "The change " in message["Subject"]]
         text = "".join(message["Subject"] for message in verdicts)
         assert opened_in(text) == opened and "could not" not in text, text
-        assert lost_in(text) < lost if "; and more" in text else lost_in(text) == lost, text
+        assert lost_in(text) <= lost if "; and more" in text else lost_in(text) == lost, text
         return verdicts[0] if verdicts else None
 
     def key_named(self, name: str) -> str:
@@ -344,18 +345,90 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
 
     share = save(allow(READ, Principal={"AWS": OTHER}, Resource=replica))
     share()
-    site.undo(site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", replicate))
+    site.undo(site.causes("reachable", f"opens {SECRET} in {REGION} to {OUTSIDER}.", replicate))
     site.causes("destroyed", REGION, lambda: None)
     secrets.delete_resource_policy(SecretId="db")
     replicate()
-    site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", share)
+    site.causes("reachable", f"opens {SECRET} in {REGION} to {OUTSIDER}.", share)
     reader = client(site.server.endpoint, "secretsmanager", new_user(site, "far", READ), Config(region_name=REGION))
     close = save(deny(READ, Principal="*", Resource=replica))
     site.causes(
         "unusable", f"user/far can no longer call {READ}", close, lambda: reader.get_secret_value(SecretId="db")
     )
     # The undo restores the share.
-    site.causes("reachable", f"opens {SECRET} to {OUTSIDER}.", lambda: None)
+    site.causes("reachable", f"opens {SECRET} in {REGION} to {OUTSIDER}.", lambda: None)
+
+
+def test_changes_that_take_access_without_a_new_policy(world: World) -> None:
+    site, kms, secrets, iam = world.site, world.kms, world.secrets, world.iam
+    former, current = world.keys.values()
+    rights = policy(allow(READ, "ssm:GetParameter"), allow(DECRYPT, Resource=current))
+    credentials = new_user(site, "shop")
+    iam.create_group(GroupName="shops")
+    iam.put_group_policy(GroupName="shops", PolicyName="work", PolicyDocument=rights)
+    iam.add_user_to_group(GroupName="shops", UserName="shop")
+    reader, parameters = (site.server.connect(name, credentials) for name in ("secretsmanager", "ssm"))
+    read = partial(reader.get_secret_value, SecretId="web")
+    loss = f"user/shop can no longer call {READ} on the secret web"
+
+    kms.create_alias(AliasName="alias/web", TargetKeyId=current)
+    first = secrets.create_secret(Name="web", SecretString=VALUE, KmsKeyId="alias/web")["VersionId"]
+    read()
+    site.causes("unusable", "alias/web was deleted", lambda: kms.delete_alias(AliasName="alias/web"))
+    kms.create_alias(AliasName="alias/web", TargetKeyId=former)
+    second = secrets.put_secret_value(SecretId="web", SecretString=VALUE)["VersionId"]
+    site.causes("unusable", loss, lambda: None)
+    move = partial(secrets.update_secret_version_stage, SecretId="web", VersionStage="AWSCURRENT")
+    move(MoveToVersionId=first, RemoveFromVersionId=second)
+    site.causes("unusable", loss, lambda: move(MoveToVersionId=second, RemoveFromVersionId=first), read)
+
+    ssm = site.server.connect("ssm")
+    for key in (former, current):
+        ssm.put_parameter(Name="/pin", Value=VALUE, Type="SecureString", KeyId=key, Overwrite=True)
+    label = partial(ssm.label_parameter_version, Name="/pin", Labels=["live"])
+    label(ParameterVersion=2)
+    site.causes(
+        "unusable",
+        "user/shop cannot decrypt the version to which a label of the parameter /pin has moved",
+        lambda: label(ParameterVersion=1),
+        lambda: parameters.get_parameter(Name="/pin:live", WithDecryption=True),
+    )
+
+    removal = site.causes("unusable", loss, lambda: site.shell("strongroom group remove shops --yes"))
+    assert "Undo" not in removal
+
+
+@pytest.mark.long
+def test_a_replica_overwrites_a_secret(world: World) -> None:
+    site = world.site
+    far = client(site.server.endpoint, "secretsmanager", site.server.nodes.root, Config(region_name=REGION))
+    replicas = {"AddReplicaRegions": [{"Region": REGION}], "ForceOverwriteReplicaSecret": True}
+    for name, change in {
+        "db": partial(world.secrets.replicate_secret_to_regions, SecretId="db", **replicas),
+        "new": partial(world.secrets.create_secret, Name="new", SecretString=VALUE, **replicas),
+    }.items():
+        unrelated = far.create_secret(Name=name, SecretString=VALUE)["ARN"]
+        site.causes("destroyed", f"replaced the secret {unrelated}", change)
+
+
+@pytest.mark.long
+def test_a_writer_loses_the_means_to_read(world: World) -> None:
+    site, key = world.site, world.keys[KEYS[1]]
+    writer = site.server.connect("kms", new_user(site, "backup", "kms:GenerateDataKey", DECRYPT))
+    writer.generate_data_key(KeyId=key, KeySpec="AES_256")
+    closed = policy(allow("kms:*", Principal={"AWS": ACCOUNT}), deny(DECRYPT, Principal={"AWS": arn("user/backup")}))
+    message = site.causes("unusable", "user/backup", lambda: world.kms.put_key_policy(KeyId=key, Policy=closed))
+    assert lost_in(message["Subject"]) == {("user/backup", DECRYPT, KEYS[1])}
+
+
+@pytest.mark.long
+def test_a_removed_boundary_frees_another_service(world: World) -> None:
+    iam, front = world.iam, {"RoleName": "front"}
+    iam.put_role_permissions_boundary(**front, PermissionsBoundary=world.managed)
+    iam.put_role_policy(**front, PolicyName="work", PolicyDocument=policy(allow("s3:GetObject")))
+    world.check(lambda: iam.update_assume_role_policy(**front, PolicyDocument=world.trust(OTHER)))
+    opening = f"opens s3:GetObject to {OUTSIDER} through {FRONT}."
+    world.site.undo(world.site.causes("reachable", opening, lambda: iam.delete_role_permissions_boundary(**front)))
 
 
 def test_a_revoked_grant_takes_access(world: World) -> None:

@@ -11,7 +11,7 @@ use strongroom_store::Table;
 use crate::access::needs::Needs;
 use crate::dependents;
 use crate::failure::Failure;
-use crate::harm::{Declaration, Events};
+use crate::harm::{ANY_OPERATION, Declaration, Events, VERDICTS};
 use crate::held_work::HeldWork;
 use crate::operation::{Op, Service};
 use crate::protection::guard::Guard;
@@ -301,14 +301,19 @@ impl Catalog {
             .find(|definition| definition.service.name == name)
     }
 
-    /// Returns all declarations of harm. Those of one operation keep their order.
+    /// Returns all declarations of harm. The verdicts come first, and those of one operation keep
+    /// their order.
     pub fn declarations(&self) -> Vec<Declared> {
-        let mut all = Vec::new();
+        let mut all = Vec::from_iter(VERDICTS.iter().map(|declaration| Declared {
+            service: ANY_OPERATION,
+            operation: ANY_OPERATION,
+            declaration,
+        }));
         for definition in self.definitions() {
             let rows = definition.rows();
             let rows = rows.map(|row| (row.op.name, row.harms.unwrap_or_default()));
             for (operation, declarations) in rows.chain(definition.events.iter().copied()) {
-                let events = declarations.iter().flat_map(Declaration::events);
+                let events = declarations.iter().filter(|one| one.is_event());
                 all.extend(events.map(|declaration| Declared {
                     service: definition.service.name,
                     operation,

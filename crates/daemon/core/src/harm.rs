@@ -10,12 +10,16 @@ pub mod pending;
 pub mod reach;
 pub mod statements;
 mod subject;
+pub mod tables;
 
 use crate::catalog::Task;
 pub use subject::{Description, NAMES_SHOWN_MAX, Subject, enumerate, inline_policy};
 
 /// The [`Declaration::kind`] of the changes that only the daily summary lists.
 pub const ROUTINE: &str = "routine";
+
+/// Takes the place of the service and the operation for an event that any change can cause.
+pub const ANY_OPERATION: &str = "*";
 
 /// A routine grant of access within the account.
 pub const ROUTINE_REACH: Declaration = Declaration::routine(Harm::Reachable, any_change);
@@ -29,9 +33,10 @@ pub const VALUE_READ: Declaration = Declaration::without_harm("value_read", |_| 
 })
 .on_request();
 
-/// The events of an operation that is [judged](Declaration::judged) by its outcome. A change can do
-/// both harms, and a webhook receives one event for it, so each also describes the other.
-static VERDICTS: [Declaration; 2] = [
+/// The events of any change that [affects access](tables::affect_access), and so is judged by its
+/// outcome. A change can do both harms, and a webhook receives one event for it, so each also
+/// describes the other.
+pub(crate) static VERDICTS: [Declaration; 2] = [
     Declaration::named(exposure::OPENED, Harm::Reachable, |subject| {
         let verdict = subject.verdict?;
         let findings = [&verdict.opening, &verdict.loss];
@@ -147,15 +152,14 @@ impl Declaration {
         }
     }
 
-    /// Declares that a call can change who may use a key, secret or parameter. It is then judged by
-    /// its outcome, and may cause `resource_opened` or `unusable`. `reversal` returns a
-    /// [`Description::undoing`], or `None` if this call cannot have such an effect.
-    pub const fn judged(reversal: Describe) -> Self {
+    /// Supplies the [`Description::undoing`] for the message that the judgement of a call may send.
+    /// It is no event itself, and does not decide whether the call is judged.
+    pub const fn undo(reversal: Describe) -> Self {
         Self::new(Harm::Reachable, reversal).after_commit()
     }
 
-    /// Makes the event wait until its change has been [judged](Self::judged), so that one message
-    /// has both its own sentence and the findings.
+    /// Makes the event wait until its change has been judged, so that one message has both
+    /// its own sentence and the findings.
     pub const fn with_outcome(mut self) -> Self {
         self.is_certain = true;
         self.after_commit()
@@ -193,10 +197,9 @@ impl Declaration {
         (self.includes_failures || subject.is_success()).then(|| (self.describe)(subject))?
     }
 
-    /// Returns the events that a webhook can receive for it, in the order of their precedence.
-    pub(crate) fn events(&'static self) -> impl Iterator<Item = &'static Self> {
-        let verdicts = VERDICTS.iter().filter(move |_| self.is_judged);
-        verdicts.chain((!self.is_judged || self.is_certain).then_some(self))
+    /// Returns false for an [`Self::undo`].
+    pub(crate) fn is_event(&self) -> bool {
+        !self.is_judged || self.is_certain
     }
 }
 

@@ -20,7 +20,7 @@ use strongroom_service_cloudtrail::history::CALLS_OF_ACCOUNT_PER_SECOND_MAX;
 use strongroom_service_disks::dependents as disks;
 use strongroom_service_kms::protection::{ProtectKey, UnprotectKey};
 use strongroom_service_notifications as notifications;
-use strongroom_service_ssm::harms::KEY_JUDGED;
+use strongroom_service_ssm::harms::KEY_UNDO;
 use strongroom_service_ssm::re_encryption::ReEncryptParameter;
 
 mod access;
@@ -163,7 +163,7 @@ table! {
     "ListUnusedAccess" json::<allow::unused::ListUnusedAccess>, Account ["strongroom:ListPrincipals", "cloudtrail:LookupEvents"], Read;
     "ProtectCluster" json::<ProtectCluster>, Named("the cluster") ["cloudhsm:ModifyCluster"], Mutation => [];
     "ProtectKey" json::<ProtectKey>, OwnKey ["kms:PutKeyPolicy"], Mutation => [];
-    "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [KEY_JUDGED, harm::ROUTINE_REACH];
+    "ReEncryptParameter" json::<ReEncryptParameter>, Named("the parameter") ["ssm:PutParameter"], Mutation => [KEY_UNDO, harm::ROUTINE_REACH];
     "RemoveGroupMember" json::<allow::membership::RemoveGroupMember>, Account ["strongroom:RemoveGroupMember"], Mutation => [harms::TAKEN];
     "RemoveKeyDependent" json::<remove_key_dependent::RemoveKeyDependent>, Account ["strongroom:RemoveKeyDependent"], Mutation => [];
     "RemovePrincipal" json::<allow::removal::RemovePrincipal>, Named("the account; or else the user, group or role") ["strongroom:RemovePrincipal", "iam:DeleteUser", "iam:DeleteGroup", "iam:DeleteRole"], Mutation => [harms::TAKEN];

@@ -7,9 +7,13 @@
 mod assumptions;
 mod comparison;
 mod entrance;
+mod holders;
 mod losses;
+mod names;
 mod openings;
+mod requests;
 mod routes;
+mod searches;
 mod touched;
 
 use std::collections::BTreeMap;
@@ -28,10 +32,14 @@ use strongroom_service_iam::harms::trusts::Trusts;
 
 use comparison::{Comparison, root_call};
 use losses::Losses;
+use names::account_in;
 use openings::Openings;
 use touched::Touched;
 
 pub(crate) const JOB: &str = "the judgement of changes of access";
+/// Marks the audit record of a RemoveUserFromGroup that is a step of removing the group or the user.
+/// Whoever removes a group does not name its members.
+pub(crate) const PART_OF_REMOVAL: &str = "partOfRemoval";
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// The pause of a server without subscriptions, and the longest one after a failure.
@@ -51,6 +59,7 @@ const LIMITS: Limits = Limits {
 
 const OPENING_QUESTION: &str = "Whether the change opens a key, secret or parameter to an outsider";
 const LOSS_QUESTION: &str = "Whether the change takes access from a recent caller";
+const AFTER_REMOVAL: &str = "the group is being removed; if its member still needs the access, see `strongroom allow --help`";
 
 #[derive(Default)]
 pub(crate) struct Judge;
@@ -145,7 +154,9 @@ async fn judge(
     let Some(rows) = change.rows() else {
         return Ok(unchecked(change, "its records are too large or unreadable"));
     };
-    let touched = Touched::of(change.owner, rows)?;
+    let noted = record.additional.as_ref();
+    let is_part_of_removal = noted.is_some_and(|noted| noted.get(PART_OF_REMOVAL).is_some());
+    let touched = Touched::of(change.owner, rows, is_part_of_removal)?;
     if touched.may_open() {
         replay.derive_view::<Trusts>(core, &change.owner).await?;
     }
@@ -155,18 +166,26 @@ async fn judge(
     let (mut openings, mut losses) = (Openings::default(), Losses::default());
     let opened = openings.find(&mut comparison).await;
     comparison.budget = Budget::new(limits.decisions);
-    let lost = losses.find(&mut comparison, core, record.time).await;
+    let lost = match record.operation.as_str() {
+        // A grant is retired by its issuer or by one whom it names, when its work is done.
+        "RetireGrant" => Ok(()),
+        _ => losses.find(&mut comparison, core, record.time).await,
+    };
     let mut resources = openings.resources();
     resources.extend(losses.resources());
     // The others stand for future names, or belong to another account.
-    resources.retain(|arn| {
-        !arn.contains(['*', '?']) && arn.split(':').nth(4) == Some(change.owner.as_str())
-    });
+    resources.retain(|arn| !arn.contains(['*', '?']) && account_in(arn) == Some(change.owner));
+    let mut verdict = no_findings(change);
+    if is_part_of_removal {
+        // The undo of this step needs the group.
+        verdict.undo = None;
+        verdict.next_step = Some(AFTER_REMOVAL.to_owned());
+    }
     Ok(Verdict {
         opening: sentences(openings.sentence(&after), OPENING_QUESTION, opened),
         loss: sentences(losses.sentence(&after), LOSS_QUESTION, lost),
         resources: resources.into_iter().take(RESOURCES_MAX).collect(),
-        ..no_findings(change)
+        ..verdict
     })
 }
 

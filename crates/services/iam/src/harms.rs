@@ -20,10 +20,8 @@ pub(crate) const PROMOTED: Declaration =
         subject.found.cloned()
     })
     .after(permissions::promotion);
-/// A deletion or a renaming gives and takes no access. It is judged all the same, because the
-/// judgement of an earlier change needs the records that it removes.
-pub(crate) const JUDGED: Declaration =
-    Declaration::judged(|subject| Some(Description::undoing(undo::of_change(subject))));
+pub(crate) const UNDO: Declaration =
+    Declaration::undo(|subject| Some(Description::undoing(undo::of_change(subject))));
 pub(crate) const CREDENTIAL_ADDED: Declaration =
     Declaration::new(Reachable, |subject| subject.found.cloned()).after(credential);
 pub(crate) const PROVIDER_TRUSTED: Declaration = Declaration::new(Reachable, trusted_provider);

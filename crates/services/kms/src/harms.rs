@@ -27,15 +27,15 @@ pub(crate) const STORE_CHANGED: Declaration =
 pub(crate) const ALIAS_CHANGED: Declaration =
     Declaration::new(Unusable, changed_alias).with_outcome();
 pub(crate) const VERSIONS_RETIRED: Declaration = Declaration::new(Unusable, retired_versions);
-pub(crate) const POLICY_JUDGED: Declaration = Declaration::judged(former_policy);
-pub(crate) const CREATION_JUDGED: Declaration = Declaration::judged(disabled_new_key);
-pub(crate) const GRANT_JUDGED: Declaration = Declaration::judged(revoked_grant);
-pub(crate) const REVOCATION_JUDGED: Declaration = Declaration::judged(|_| {
+pub(crate) const POLICY_UNDO: Declaration = Declaration::undo(former_policy);
+pub(crate) const CREATION_UNDO: Declaration = Declaration::undo(disabled_new_key);
+pub(crate) const GRANT_UNDO: Declaration = Declaration::undo(revoked_grant);
+pub(crate) const REVOCATION_UNDO: Declaration = Declaration::undo(|_| {
     let next_step = "if the caller still needs the key, create its grant again";
     Some(Description::advising(String::new(), next_step.to_owned()))
 });
-pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
-pub(crate) const NEW_ALIAS_JUDGED: Declaration = Declaration::judged(deleted_new_alias);
+pub(crate) const TAGS_UNDO: Declaration = Declaration::undo(former_tags);
+pub(crate) const NEW_ALIAS_UNDO: Declaration = Declaration::undo(deleted_new_alias);
 pub(crate) const GRANTED: Declaration = Declaration::routine(Reachable, |subject| {
     let grantee = subject.parameter("granteePrincipal");
     let grantee = grantee.or_else(|| subject.parameter("granteeServicePrincipal"))?;

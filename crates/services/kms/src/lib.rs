@@ -111,10 +111,10 @@ pub static SERVICE: Service = Service {
 table! {
     "CancelKeyDeletion" json::<deletion::CancelKeyDeletion>, OwnKey ["kms:CancelKeyDeletion"], Mutation, FirstKey, 5 => [];
     "ConnectCustomKeyStore" json::<key_stores::ConnectCustomKeyStore>, Account ["kms:ConnectCustomKeyStore"], Mutation, 5 => [];
-    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5 => [harms::NEW_ALIAS_JUDGED, harm::ROUTINE_REACH];
+    "CreateAlias" json::<aliases::CreateAlias>, AliasAndKeys ["kms:CreateAlias"], Mutation, FirstKey, 5 => [harms::NEW_ALIAS_UNDO, harm::ROUTINE_REACH];
     "CreateCustomKeyStore" json::<key_stores::CreateCustomKeyStore>, Account ["kms:CreateCustomKeyStore"], Mutation, Noted, 5 => [];
-    "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50 => [harms::GRANT_JUDGED, harms::GRANTED];
-    "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATION_JUDGED];
+    "CreateGrant" json::<grants::CreateGrant>, Key ["kms:CreateGrant"], Mutation, Noted, 50 => [harms::GRANT_UNDO, harms::GRANTED];
+    "CreateKey" keys::create_key, Account ["kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATION_UNDO];
     "Decapsulate" json::<agreement::Decapsulate>, Key ["kms:Decapsulate"], Cryptographic;
     "Decrypt" json::<encryption::Decrypt>, CiphertextKey ["kms:Decrypt"], Cryptographic;
     "DeleteAlias" json::<aliases::DeleteAlias>, AliasAndKeys ["kms:DeleteAlias"], Mutation, FirstKey, 15 => [harms::ALIAS_CHANGED];
@@ -149,16 +149,16 @@ table! {
     "ListKeys" json::<keys::ListKeys>, Account ["kms:ListKeys"], Read, 500;
     "ListResourceTags" json::<tags::ListResourceTags>, OwnKey ["kms:ListResourceTags"], Read, 2000;
     "ListRetirableGrants" json::<grants::ListRetirableGrants>, Account ["kms:ListRetirableGrants"], Read, 100;
-    "PutKeyPolicy" json::<policies::PutKeyPolicy>, OwnKey ["kms:PutKeyPolicy"], Mutation, 15 => [harms::POLICY_JUDGED, harm::ROUTINE_REACH];
+    "PutKeyPolicy" json::<policies::PutKeyPolicy>, OwnKey ["kms:PutKeyPolicy"], Mutation, 15 => [harms::POLICY_UNDO, harm::ROUTINE_REACH];
     "ReEncrypt" json::<encryption::ReEncrypt>, TwoKeys ["kms:ReEncryptFrom", "kms:ReEncryptTo"], Cryptographic;
-    "ReplicateKey" json::<multi_region::ReplicateKey>, KeyAndAccount ["kms:ReplicateKey", "kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATION_JUDGED, harm::ROUTINE_REACH];
+    "ReplicateKey" json::<multi_region::ReplicateKey>, KeyAndAccount ["kms:ReplicateKey", "kms:CreateKey", "kms:TagResource"], Mutation, Noted, 5 => [harms::CREATION_UNDO, harm::ROUTINE_REACH];
     "RetireGrant" json::<grants::RetireGrant>, Grant ["kms:RetireGrant"], Mutation, 50 => [harm::ROUTINE_LOSS];
-    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50 => [harms::REVOCATION_JUDGED, harm::ROUTINE_LOSS];
+    "RevokeGrant" json::<grants::RevokeGrant>, Key ["kms:RevokeGrant"], Mutation, FirstKey, 50 => [harms::REVOCATION_UNDO, harm::ROUTINE_LOSS];
     "RotateKeyOnDemand" json::<rotation::RotateKeyOnDemand>, OwnKey ["kms:RotateKeyOnDemand"], Mutation, KeyAsTyped, 5 => [];
     "ScheduleKeyDeletion" json::<deletion::ScheduleKeyDeletion>, OwnKey ["kms:ScheduleKeyDeletion"], Mutation, Noted, 15 => [harms::DELETION_SCHEDULED];
     "Sign" json::<signing::Sign>, Key ["kms:Sign"], Cryptographic;
-    "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10 => [harms::VERSIONS_RETIRED, harms::TAGS_JUDGED, harm::ROUTINE_REACH];
-    "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5 => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
+    "TagResource" json::<tags::TagResource>, OwnKey ["kms:TagResource"], Mutation, FirstKey, 10 => [harms::VERSIONS_RETIRED, harms::TAGS_UNDO, harm::ROUTINE_REACH];
+    "UntagResource" json::<tags::UntagResource>, OwnKey ["kms:UntagResource"], Mutation, FirstKey, 5 => [harms::TAGS_UNDO, harm::ROUTINE_REACH];
     "UpdateAlias" json::<aliases::UpdateAlias>, AliasAndKeys ["kms:UpdateAlias"], Mutation, LastKey, 5 => [harms::ALIAS_CHANGED];
     "UpdateCustomKeyStore" json::<key_stores::UpdateCustomKeyStore>, Account ["kms:UpdateCustomKeyStore"], Mutation, 5 => [harms::STORE_CHANGED];
     "UpdateKeyDescription" json::<keys::UpdateKeyDescription>, OwnKey ["kms:UpdateKeyDescription"], Mutation, 5 => [];

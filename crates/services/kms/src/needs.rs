@@ -4,7 +4,9 @@
 use strongroom_core::access::key_versions;
 use strongroom_core::access::needs::{Needs, Relation, Relative, key_with_arn};
 use strongroom_core::failure::Failure;
+use strongroom_core::harm::tables::{AccessTable, Write};
 use strongroom_core::storage::key::{Key, KeyName};
+use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::replicas;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::usage::quotas::ALIASES_PER_KEY_MAX;
@@ -17,11 +19,14 @@ pub(crate) const NEEDS: Needs = Needs {
         Ok(keys.filter_map(|key| key.managed_for.is_none().then(|| KeyName::of(&key).arn())))
     },
     tables: &[
-        Table::Aliases,
-        Table::Grants,
-        Table::KeyAliases,
-        Table::Keys,
-        Table::Policies,
+        AccessTable::whole(Table::Aliases),
+        AccessTable::whole(Table::Grants),
+        AccessTable::whole(Table::KeyAliases),
+        AccessTable {
+            table: Table::Keys,
+            affects_access,
+        },
+        AccessTable::whole(Table::Policies),
     ],
     reads: &[
         "kms:ListAliases",
@@ -66,4 +71,42 @@ fn relatives(records: &Repository, arn: &str) -> Result<Vec<Relative>, Failure> 
         }
     }
     Ok(found)
+}
+
+/// A new key matters only by a policy of its own, which is another row.
+fn affects_access(write: &Write<'_>) -> Result<bool, Failure> {
+    Ok(match write.sides::<KeyRecord>()? {
+        [Some(old), Some(new)] => deciding_fields(&old) != deciding_fields(&new),
+        _ => false,
+    })
+}
+
+fn deciding_fields(key: &KeyRecord) -> impl PartialEq {
+    let KeyRecord {
+        tags,
+        policy,
+        spec,
+        usage,
+        origin,
+        managed_for,
+        multi_region,
+        // The name of the row.
+        account: _,
+        region: _,
+        id: _,
+        // These affect all callers alike. A change that stops the key has an event of its own.
+        state: _,
+        deletion: _,
+        materials: _,
+        key_store: _,
+        certificate_authority: _,
+        // No permission depends on these.
+        created: _,
+        description: _,
+        rotation: _,
+        pending_window_days: _,
+        on_demand_rotations: _,
+        loss_confirmed: _,
+    } = key;
+    (tags, policy, spec, usage, origin, managed_for, multi_region)
 }

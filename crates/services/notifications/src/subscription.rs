@@ -8,7 +8,7 @@ use strongroom_aws::s3::operation::{Executor, ROUTES};
 use strongroom_base::id::{AccountId, KeyId};
 use strongroom_core::access::spelling::nearest;
 use strongroom_core::catalog::{Catalog, Declared};
-use strongroom_core::harm::{Harm, Urgency, VALUE_READ};
+use strongroom_core::harm::{ANY_OPERATION, Harm, Urgency, VALUE_READ};
 use strongroom_policy::ArnParts;
 
 use crate::events::kinds::ROOT_USED;
@@ -166,12 +166,12 @@ impl Rule {
         if let Some(resource) = resource {
             let services = rule.services(catalog);
             rule.check_resource(&services, resource)?;
-            rule.is_folder = resource.ends_with('/')
-                && path_in(resource).is_some()
-                && services
+            let has_folders = rule.operations().contains(ANY_OPERATION)
+                || services
                     .iter()
                     .flatten()
                     .any(|service| WITH_FOLDERS.contains(service));
+            rule.is_folder = resource.ends_with('/') && path_in(resource).is_some() && has_folders;
             // The names of alarms can end with a slash. In IAM, only the host and path of an issuer can.
             let is_of_iam = all_of(&services, |names| names == ["iam"]) && !resource.contains('.');
             if !rule.is_folder && (starred.is_some() || is_of_iam && resource.ends_with('/')) {

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
+use serde_json::json;
 use strongroom_audit::Value;
 use strongroom_core::harm::Harm::{Destroyed, Reachable, Unusable};
-use strongroom_core::harm::{Declaration, Description, Subject, exposure};
+use strongroom_core::harm::{
+    Declaration, Description, Subject, enumerate, exposure, inline_policy,
+};
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_policy::{CompiledPolicy, Effect, Grammar};
 use strongroom_store::Table;
@@ -16,14 +19,18 @@ use crate::vault_settings::{MAX_VERSIONS_TAG, max_versions};
 
 pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
 pub(crate) const REPLICAS_DELETED: Declaration = Declaration::new(Destroyed, deleted_replicas);
+pub(crate) const OVERWRITTEN: Declaration = Declaration::new(Destroyed, overwritten_secrets);
 pub(crate) const VERSIONS_LIMITED: Declaration = Declaration::new(Destroyed, lowered_limit);
 pub(crate) const VERSIONS_HIDDEN: Declaration = Declaration::new(Unusable, hidden_versions);
-pub(crate) const POLICY_JUDGED: Declaration =
-    Declaration::judged(|subject| Some(Description::undoing(former_policy(subject))));
-pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
-pub(crate) const KEY_JUDGED: Declaration = Declaration::judged(former_key);
-pub(crate) const REPLICAS_JUDGED: Declaration = Declaration::judged(removed_new_replicas);
+pub(crate) const POLICY_UNDO: Declaration =
+    Declaration::undo(|subject| Some(Description::undoing(former_policy(subject))));
+pub(crate) const TAGS_UNDO: Declaration = Declaration::undo(former_tags);
+pub(crate) const KEY_UNDO: Declaration = Declaration::undo(former_key);
+pub(crate) const LABEL_UNDO: Declaration = Declaration::undo(former_label);
+pub(crate) const REPLICAS_UNDO: Declaration = Declaration::undo(removed_new_replicas);
 pub(crate) const REPLICATED_OUTSIDE: Declaration = Declaration::new(Reachable, foreign_replica);
+
+const RECOVERY: &str = "choose a backup, and see `strongroom backup recover --help`";
 
 /// Tell the DeleteSecret calls of the Vault port apart in an audit record.
 pub(crate) const HIDDEN_VERSIONS: &str = "deletedVersions";
@@ -37,7 +44,7 @@ pub(crate) fn listed(numbers: impl Iterator<Item = u32>) -> Value {
 fn deletion(subject: &Subject<'_>) -> Option<Description> {
     let secret = former(subject).filter(|_| subject.noted(HIDDEN_VERSIONS).is_none())?;
     let name = &secret.record.name;
-    let recovery = || "choose a backup, and see `strongroom backup recover --help`".to_owned();
+    let recovery = || RECOVERY.to_owned();
     if let Some(versions) = subject.noted(DESTROYED_VERSIONS).and_then(Value::as_text) {
         let sentence = format!("Versions {versions} of the secret {name} were destroyed.");
         return Some(Description::advising(sentence, recovery()));
@@ -94,6 +101,21 @@ fn deleted_replicas(subject: &Subject<'_>) -> Option<Description> {
     ))
 }
 
+/// Describes the secrets of the same name that ForceOverwriteReplicaSecret replaces with replicas.
+fn overwritten_secrets(subject: &Subject<'_>) -> Option<Description> {
+    let records = &subject.core?.records;
+    let written = subject.changes?.all_written::<SecretRecord>(Table::Secrets);
+    let arns = Vec::from_iter(written.filter_map(|new| {
+        let old = records.secret(&new.full_name()).ok()??;
+        (old.record.suffix != new.suffix).then(|| old.arn.clone())
+    }));
+    let sentence = format!(
+        "A new replica has replaced the secret {}, with all its versions.",
+        enumerate(&arns)
+    );
+    (!arns.is_empty()).then(|| Description::advising(sentence, RECOVERY.to_owned()))
+}
+
 /// The writes that later destroy the versions are routine, so the limit is reported instead.
 fn lowered_limit(subject: &Subject<'_>) -> Option<Description> {
     let tag = Subject::items(subject.value("tags"))
@@ -139,6 +161,24 @@ fn former_key(subject: &Subject<'_>) -> Option<Description> {
     let key = secret.record.kms_key_id.as_deref().unwrap_or_default();
     let options = [("secret-id", secret.arn.as_str()), ("kms-key-id", key)];
     let undo = subject.aws("secretsmanager update-secret", &options);
+    Some(Description::undoing(undo))
+}
+
+fn former_label(subject: &Subject<'_>) -> Option<Description> {
+    let (secret, label) = (former(subject)?, subject.parameter("versionStage")?);
+    let new: SecretRecord = subject.changes?.first_written(Table::Secrets)?;
+    // As JSON, no label or version ID is taken for an option or a file.
+    let input = json!({
+        "VersionStage": label,
+        "MoveToVersionId": secret.record.labelled(label)?,
+        "RemoveFromVersionId": new.labelled(label)?,
+    });
+    let input = inline_policy(&input.to_string())?;
+    let options = [
+        ("secret-id", secret.arn.as_str()),
+        ("cli-input-json", input.as_str()),
+    ];
+    let undo = subject.aws("secretsmanager update-secret-version-stage", &options);
     Some(Description::undoing(undo))
 }
 

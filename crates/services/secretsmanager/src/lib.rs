@@ -15,6 +15,7 @@ use strongroom_core::operation::{ErrorForm, JsonForm, Limit, Most, Place, Servic
 use strongroom_core::request::json;
 use strongroom_core::table;
 
+mod access_changes;
 mod accesses;
 mod change;
 mod comparison;
@@ -61,6 +62,7 @@ mod versions;
 mod views;
 mod writing;
 
+pub use access_changes::labelled_keys;
 pub use listing::names_with_prefix;
 pub use replication::as_synchronized;
 pub use retention::{keeps_versions, writes_left};
@@ -117,8 +119,8 @@ table! {
     "AssociateCrossAccountReplica" json::<cross_account::AssociateCrossAccountReplica>, Named("the secret") ["secretsmanager:AssociateCrossAccountReplica", "secretsmanager:GetSecretValue"], Mutation, Arn => [harms::REPLICATED_OUTSIDE];
     "BatchGetSecretValue" json::<reading::BatchGetSecretValue>, Account ["secretsmanager:BatchGetSecretValue"], Read;
     "CancelRotateSecret" json::<rotation::CancelRotateSecret>, Named(SECRET) ["secretsmanager:CancelRotateSecret"], Mutation, Arn => [];
-    "CreateSecret" json::<creation::CreateSecret>, Named("the secret") ["secretsmanager:CreateSecret", "secretsmanager:TagResource", "secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn => [];
-    "DeleteResourcePolicy" json::<policies::DeleteResourcePolicy>, Named(SECRET) ["secretsmanager:DeleteResourcePolicy"], Mutation, Arn => [harms::POLICY_JUDGED, harm::ROUTINE_LOSS];
+    "CreateSecret" json::<creation::CreateSecret>, Named("the secret") ["secretsmanager:CreateSecret", "secretsmanager:TagResource", "secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn => [harms::OVERWRITTEN];
+    "DeleteResourcePolicy" json::<policies::DeleteResourcePolicy>, Named(SECRET) ["secretsmanager:DeleteResourcePolicy"], Mutation, Arn => [harms::POLICY_UNDO, harm::ROUTINE_LOSS];
     "DeleteSecret" json::<deletion::DeleteSecret>, Named(SECRET) ["secretsmanager:DeleteSecret"], Mutation, Arn => [harms::VERSIONS_HIDDEN, harms::DELETED];
     "DescribeSecret" json::<description::DescribeSecret>, Named(SECRET) ["secretsmanager:DescribeSecret"], Read;
     "DisassociateCrossAccountReplica" json::<cross_account::DisassociateCrossAccountReplica>, Named(SECRET) ["secretsmanager:DisassociateCrossAccountReplica"], Mutation, Arn => [harm::ROUTINE_LOSS];
@@ -128,17 +130,17 @@ table! {
     "ListResourcePolicies" json::<policies::ListResourcePolicies>, Named(SECRET) ["secretsmanager:ListResourcePolicies"], Read;
     "ListSecretVersionIds" json::<stages::ListSecretVersionIds>, Named(SECRET) ["secretsmanager:ListSecretVersionIds"], Read;
     "ListSecrets" json::<listing::ListSecrets>, Account ["secretsmanager:ListSecrets"], Read;
-    "PutResourcePolicy" json::<policies::PutResourcePolicy>, Named(SECRET) ["secretsmanager:PutResourcePolicy"], Mutation, Arn => [harms::POLICY_JUDGED, harm::ROUTINE_REACH];
+    "PutResourcePolicy" json::<policies::PutResourcePolicy>, Named(SECRET) ["secretsmanager:PutResourcePolicy"], Mutation, Arn => [harms::POLICY_UNDO, harm::ROUTINE_REACH];
     "PutSecretValue" json::<writing::PutSecretValue>, Named(SECRET) ["secretsmanager:PutSecretValue"], Mutation, Arn => [];
     "RemoveRegionsFromReplication" json::<replicas::RemoveRegionsFromReplication>, Named(SECRET) ["secretsmanager:RemoveRegionsFromReplication"], Mutation, Arn => [harms::REPLICAS_DELETED];
-    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn => [harms::REPLICAS_JUDGED, harm::ROUTINE_REACH];
+    "ReplicateSecretToRegions" json::<replicas::ReplicateSecretToRegions>, Named(SECRET) ["secretsmanager:ReplicateSecretToRegions", "secretsmanager:GetSecretValue"], Mutation, Arn => [harms::OVERWRITTEN, harms::REPLICAS_UNDO, harm::ROUTINE_REACH];
     "RestoreSecret" json::<deletion::RestoreSecret>, Named(SECRET) ["secretsmanager:RestoreSecret"], Mutation, Arn => [];
     "RotateSecret" json::<rotation::RotateSecret>, Named("the secret") ["secretsmanager:RotateSecret"], Mutation, Arn => [harm::ROUTINE_REACH];
     "StopReplicationToReplica" json::<replicas::StopReplicationToReplica>, Named(SECRET) ["secretsmanager:StopReplicationToReplica"], Mutation, Arn => [harm::ROUTINE_LOSS];
-    "TagResource" json::<tags::TagResource>, Named(SECRET) ["secretsmanager:TagResource"], Mutation => [harms::VERSIONS_LIMITED, harms::TAGS_JUDGED, harm::ROUTINE_REACH];
-    "UntagResource" json::<tags::UntagResource>, Named(SECRET) ["secretsmanager:UntagResource"], Mutation => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
-    "UpdateSecret" json::<writing::UpdateSecret>, Named(SECRET) ["secretsmanager:UpdateSecret"], Mutation, Arn => [harms::KEY_JUDGED, harm::ROUTINE_REACH];
-    "UpdateSecretVersionStage" json::<stages::UpdateSecretVersionStage>, Named(SECRET) ["secretsmanager:UpdateSecretVersionStage"], Mutation, Arn => [harm::ROUTINE_LOSS];
+    "TagResource" json::<tags::TagResource>, Named(SECRET) ["secretsmanager:TagResource"], Mutation => [harms::VERSIONS_LIMITED, harms::TAGS_UNDO, harm::ROUTINE_REACH];
+    "UntagResource" json::<tags::UntagResource>, Named(SECRET) ["secretsmanager:UntagResource"], Mutation => [harms::TAGS_UNDO, harm::ROUTINE_REACH];
+    "UpdateSecret" json::<writing::UpdateSecret>, Named(SECRET) ["secretsmanager:UpdateSecret"], Mutation, Arn => [harms::KEY_UNDO, harm::ROUTINE_REACH];
+    "UpdateSecretVersionStage" json::<stages::UpdateSecretVersionStage>, Named(SECRET) ["secretsmanager:UpdateSecretVersionStage"], Mutation, Arn => [harms::LABEL_UNDO, harm::ROUTINE_LOSS];
     "ValidateResourcePolicy" json::<policies::ValidateResourcePolicy>, Named(SECRET) ["secretsmanager:ValidateResourcePolicy", "secretsmanager:PutResourcePolicy"], Read;
 }
 

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use strongroom_core::access::needs::{KeyNeed, Needs, Relation, Relative, Unrecorded, key_named};
 use strongroom_core::failure::Failure;
+use strongroom_core::harm::tables::AccessTable;
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName};
 use strongroom_store::Table;
 
+use crate::access_changes::affects_access;
 use crate::dependents::{LIST_VERSIONS, version_keys};
 use crate::repository::SecretRecords;
 use crate::secret::Secret;
@@ -33,7 +35,10 @@ pub(crate) const NEEDS: Needs = Needs {
             .list_secrets(place, after, limit)?
             .map(|secret| secret.arn()))
     },
-    tables: &[Table::Secrets],
+    tables: &[AccessTable {
+        table: Table::Secrets,
+        affects_access,
+    }],
     lists_policies: Some("secretsmanager:ListSecrets"),
     reads: &["secretsmanager:GetResourcePolicy", LIST_VERSIONS],
     fixed_keys: &[

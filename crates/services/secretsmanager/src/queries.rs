@@ -287,6 +287,6 @@ fn timer_store_name(secret: &SecretName) -> Name {
     )
 }
 
-fn value_store_name(id: ValueId) -> Name {
+pub(crate) fn value_store_name(id: ValueId) -> Name {
     Name::new(Table::SecretValues, &[&id.0])
 }

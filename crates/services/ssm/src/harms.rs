@@ -7,9 +7,10 @@ use strongroom_core::harm::{Declaration, Description, Subject};
 use crate::queries::{Found, PARAMETERS, parameter};
 use crate::records::ParameterRecord;
 
-/// Judges a call that gives the latest version of a parameter another key.
-pub const KEY_JUDGED: Declaration = Declaration::judged(former_key);
-pub(crate) const TAGS_JUDGED: Declaration = Declaration::judged(former_tags);
+/// Advises how to reverse a call that gives the latest version of a parameter another key.
+pub const KEY_UNDO: Declaration = Declaration::undo(former_key);
+pub(crate) const TAGS_UNDO: Declaration = Declaration::undo(former_tags);
+pub(crate) const LABELS_UNDO: Declaration = Declaration::undo(former_labels);
 pub(crate) const DELETED: Declaration = Declaration::new(Destroyed, deletion);
 pub(crate) const UNLABELLED: Declaration = Declaration::new(Unusable, removed_labels);
 
@@ -40,16 +41,7 @@ fn removed_labels(subject: &Subject<'_>) -> Option<Description> {
     else {
         return None;
     };
-    // As JSON, a label that begins with a hyphen is no option.
-    let list = format!("[\"{}\"]", labels.join("\",\""));
-    let command = subject.aws(
-        "ssm label-parameter-version",
-        &[
-            ("name", name),
-            ("parameter-version", &version.to_string()),
-            ("labels", &list),
-        ],
-    );
+    let command = labelling(subject, name, *version, &labels);
     Some(Description::new(
         format!(
             "The parameter {name} has lost the labels {}. Reads that use them fail.",
@@ -57,6 +49,29 @@ fn removed_labels(subject: &Subject<'_>) -> Option<Description> {
         ),
         command,
     ))
+}
+
+fn labelling(subject: &Subject<'_>, name: &str, version: i64, labels: &[&str]) -> String {
+    // As JSON, a label that begins with a hyphen is no option.
+    let list = format!("[\"{}\"]", labels.join("\",\""));
+    subject.aws(
+        "ssm label-parameter-version",
+        &[
+            ("name", name),
+            ("parameter-version", &version.to_string()),
+            ("labels", &list),
+        ],
+    )
+}
+
+fn former_labels(subject: &Subject<'_>) -> Option<Description> {
+    let (old, new) = replaced(subject)?;
+    let (name, labels) = (new.shown_name(), old.record.labels.iter());
+    let moved = labels.filter(|(label, version)| new.labels.get(*label) != Some(*version));
+    let commands =
+        moved.map(|(label, version)| labelling(subject, &name, *version, &[label.as_str()]));
+    let undo = commands.reduce(|first, second| format!("{first} && {second}"));
+    Some(Description::undoing(undo))
 }
 
 fn former_key(subject: &Subject<'_>) -> Option<Description> {

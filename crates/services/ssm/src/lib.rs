@@ -83,7 +83,7 @@ const ONE: &str = "the parameter";
 const EACH: &str = "each parameter";
 
 table! {
-    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
+    "AddTagsToResource" json::<tags::AddTagsToResource>, Named(ONE) ["ssm:AddTagsToResource"], Mutation => [harms::TAGS_UNDO, harm::ROUTINE_REACH];
     "DeleteParameter" json::<deletion::DeleteParameter>, Named(ONE) ["ssm:DeleteParameter"], Mutation => [harms::DELETED];
     "DeleteParameters" json::<deletion::DeleteParameters>, Named(EACH) ["ssm:DeleteParameters"], Mutation, Noted => [harms::DELETED];
     "DescribeParameters" json::<listing::DescribeParameters>, Account ["ssm:DescribeParameters"], Read;
@@ -91,10 +91,10 @@ table! {
     "GetParameterHistory" json::<reading::GetParameterHistory>, Named(ONE) ["ssm:GetParameterHistory"], Read => [harm::VALUE_READ];
     "GetParameters" json::<reading::GetParameters>, Named(EACH) ["ssm:GetParameters"], Read => [harm::VALUE_READ];
     "GetParametersByPath" json::<listing::GetParametersByPath>, Named("the path") ["ssm:GetParametersByPath"], Read => [harm::VALUE_READ];
-    "LabelParameterVersion" json::<labels::LabelParameterVersion>, Named(ONE) ["ssm:LabelParameterVersion"], Mutation, Noted => [harm::ROUTINE_LOSS];
+    "LabelParameterVersion" json::<labels::LabelParameterVersion>, Named(ONE) ["ssm:LabelParameterVersion"], Mutation, Noted => [harms::LABELS_UNDO, harm::ROUTINE_LOSS];
     "ListTagsForResource" json::<tags::ListTagsForResource>, Named(ONE) ["ssm:ListTagsForResource"], Read;
-    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted => [harms::KEY_JUDGED];
-    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation => [harms::TAGS_JUDGED, harm::ROUTINE_REACH];
+    "PutParameter" json::<writing::PutParameter>, Named(ONE) ["ssm:PutParameter", "ssm:AddTagsToResource"], Mutation, Noted => [harms::KEY_UNDO];
+    "RemoveTagsFromResource" json::<tags::RemoveTagsFromResource>, Named(ONE) ["ssm:RemoveTagsFromResource"], Mutation => [harms::TAGS_UNDO, harm::ROUTINE_REACH];
     "UnlabelParameterVersion" json::<labels::UnlabelParameterVersion>, Named(ONE) ["ssm:UnlabelParameterVersion"], Mutation, Noted => [harms::UNLABELLED];
 }
 

@@ -2,6 +2,7 @@
 
 use strongroom_core::access::needs::{KeyNeed, Needs};
 use strongroom_core::failure::Failure;
+use strongroom_core::harm::tables::{AccessTable, Write};
 use strongroom_core::storage::repository::Repository;
 
 use crate::encryption::CONTEXT_KEY;
@@ -27,7 +28,10 @@ pub(crate) const NEEDS: Needs = Needs {
         let listed = records.list::<ParameterRecord>(PARAMETERS, &leading, after, limit)?;
         Ok(listed.map(|parameter| parameter.name.arn()))
     },
-    tables: &[PARAMETERS],
+    tables: &[AccessTable {
+        table: PARAMETERS,
+        affects_access,
+    }],
     reads: &[LIST_TAGS],
     fixed_keys: &[
         ("aws:resourcetag/", LIST_TAGS),
@@ -60,4 +64,32 @@ fn key_need(records: &Repository, arn: &str, action: &str) -> Result<Option<KeyN
         returns_ciphertext: true,
         ..KeyNeed::new("kms:Decrypt", versions, context)
     }))
+}
+
+/// A parameter has no policy, so a new one opens nothing. A deletion has an event of its own.
+fn affects_access(write: &Write<'_>) -> Result<bool, Failure> {
+    let [Some(old), Some(new)] = write.sides::<ParameterRecord>()? else {
+        return Ok(false);
+    };
+    let former = old.labelled_keys();
+    let mut present = new.labelled_keys().into_iter();
+    Ok(deciding_fields(&old) != deciding_fields(&new)
+        || present.any(|(label, keys)| former.get(&label).is_some_and(|was| *was != keys)))
+}
+
+fn deciding_fields(parameter: &ParameterRecord) -> impl PartialEq {
+    let ParameterRecord {
+        tags,
+        latest,
+        // The name of the row.
+        name: _,
+        // These are compared by the keys of the labelled versions.
+        labels: _,
+        keys: _,
+        // No permission depends on these.
+        is_rooted: _,
+        id: _,
+        marks: _,
+    } = parameter;
+    (tags, latest.key_arn())
 }

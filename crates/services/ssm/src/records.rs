@@ -122,6 +122,18 @@ impl ParameterRecord {
         self.keys.values().flatten().count() < self.numbers().count()
     }
 
+    /// Returns the ARN of the key of the version that each label names, if it is encrypted.
+    pub fn labelled_keys(&self) -> BTreeMap<String, Vec<String>> {
+        let keys_of = |number: &i64| {
+            let keys = self.keys.iter().filter(|(_, all)| all.contains(number));
+            Vec::from_iter(keys.map(|(arn, _)| arn.clone()))
+        };
+        let labels = self.labels.iter();
+        labels
+            .map(|(label, number)| (label.clone(), keys_of(number)))
+            .collect()
+    }
+
     pub(crate) fn labels_of(&self, number: i64) -> impl Iterator<Item = &str> {
         self.labels
             .iter()

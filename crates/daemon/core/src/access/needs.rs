@@ -7,10 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use strongroom_store::{Cursor, Table};
+use strongroom_store::Cursor;
 
 use super::resolve::{self, Naming, Reference};
 use crate::failure::Failure;
+use crate::harm::tables::AccessTable;
 use crate::identity::Caller;
 use crate::storage::key::Key;
 use crate::storage::repository::Repository;
@@ -35,7 +36,7 @@ pub struct Needs {
     /// Lists the resources that an account manages in a Region.
     pub list: List,
     /// The tables with the policies and properties that decide on access to its resources.
-    pub tables: &'static [Table],
+    pub tables: &'static [AccessTable],
     /// The action that lists the service's resources. It is set only if they have resource
     /// policies, which can let a principal call `actions` without an identity-based policy.
     pub lists_policies: Option<&'static str>,

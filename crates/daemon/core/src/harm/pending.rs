@@ -29,15 +29,6 @@ pub const PENDING_CHANGES: Table = Table::Service(&ServiceTable {
     holds: None,
 });
 
-/// The tables that decide access, besides those that the services declare in their `Needs`.
-const IDENTITY_TABLES: [Table; 6] = [
-    Table::Accounts,
-    Table::Entities,
-    Table::Groups,
-    Table::ManagedPolicies,
-    Table::Roles,
-    Table::Users,
-];
 /// The longest parameter that is kept with a change. Names are shorter, and a policy is in the rows.
 const PARAMETER_BYTES_MAX: usize = 2048;
 
@@ -95,21 +86,22 @@ pub struct Backlog {
 }
 
 impl PendingChange {
-    /// Returns the change that `subject` is about to commit, unless its operation declares that it
-    /// cannot affect access.
+    /// Returns the change that `subject` is about to commit, with the undo that its operation
+    /// declares, if any.
     pub fn of(subject: &Subject<'_>) -> Option<Self> {
         let (core, record) = (subject.core?, subject.record);
-        let mut declarations = core
-            .catalog
-            .harms(&record.service, &record.operation)?
-            .iter();
-        let declaration = declarations.find(|declaration| declaration.is_judged)?;
+        let declarations = core.catalog.harms(&record.service, &record.operation);
+        let declarations = declarations.unwrap_or_default();
+        let declaration = declarations
+            .iter()
+            .find(|declaration| declaration.is_judged);
+        let description = declaration.and_then(|declaration| declaration.describe(subject));
         let Description {
             sentence,
             undo,
             next_step,
             ..
-        } = declaration.describe(subject)?;
+        } = description.unwrap_or_else(|| Description::undoing(None));
         let mut audit = record.clone();
         if let Some(Value::Object(members)) = &mut audit.parameters {
             members.retain(|(_, value)| value.as_text().map_or(0, str::len) <= PARAMETER_BYTES_MAX);
@@ -126,7 +118,7 @@ impl PendingChange {
             undo,
             next_step,
             transition: transition.ok(),
-            sentence: declaration.is_certain.then_some(sentence),
+            sentence: (!sentence.is_empty()).then_some(sentence),
         };
         if change.to_bytes().len() > RECORD_BYTES_MAX {
             change.transition = None;
@@ -225,9 +217,8 @@ impl Past {
 
 /// Returns the tables whose rows decide access.
 fn tables(core: &Core) -> Vec<Table> {
-    let definitions = core.catalog.definitions();
-    let declared = definitions.flat_map(|definition| definition.needs.tables);
-    IDENTITY_TABLES.iter().chain(declared).copied().collect()
+    let all = super::tables::all(core);
+    all.map(|declared| declared.table).collect()
 }
 
 /// Returns a number that grows on this node. It follows the clock, in microseconds, so that it also

@@ -1144,7 +1144,19 @@ impl Changes {
 
     /// Returns the first record that these changes write to `table`.
     pub fn first_written<R: Record>(&self, table: Table) -> Option<R> {
-        R::from_bytes(self.transaction.written(table).next()?).ok()
+        self.all_written(table).next()
+    }
+
+    /// Returns the records that these changes write to `table`.
+    pub fn all_written<R: Record>(&self, table: Table) -> impl Iterator<Item = R> {
+        let rows = self.transaction.written(table);
+        rows.filter_map(|bytes| R::from_bytes(bytes).ok())
+    }
+
+    /// Returns the record that these changes write to the row `name`.
+    pub fn written_to<R: Record>(&self, name: &Name) -> Option<R> {
+        let (_, _, bytes) = self.writes().find(|(written, ..)| *written == name)?;
+        R::from_bytes(bytes?).ok()
     }
 
     /// Increments the [`Repository::revision`] of `group` on every node, for a change of `member`.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use strongroom_audit::Value;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
@@ -19,6 +20,7 @@ use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_service_iam::SERVICE;
 
 use super::policy::covers;
+use crate::outcome::PART_OF_REMOVAL;
 use crate::permissions;
 
 /// Users, groups and roles have ARNs only in this partition.
@@ -185,6 +187,9 @@ impl<'i> Iam<'i> {
         );
         (inner.is_dry_run, inner.delegation) = (is_dry_run, delegation);
         inner.precondition = self.precondition;
+        if (self.call.op.name, row.op.name) == ("RemovePrincipal", "RemoveUserFromGroup") {
+            inner.note_additional(PART_OF_REMOVAL, Value::Bool(true));
+        }
         let result = Box::pin(request::answer(&inner, row.run)).await;
         self.call.adopt_denial(&inner);
         result.map(|_| inner.take_rehearsed())

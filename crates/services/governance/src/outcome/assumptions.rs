@@ -10,9 +10,10 @@ use strongroom_core::harm::reach::Unchecked;
 use strongroom_core::identity::{Role, role_arn};
 use strongroom_core::storage::repository::EntityName;
 
-use super::comparison::{Both, Comparison, Extent, subject_label};
+use super::comparison::{Both, Comparison, Extent};
 use super::entrance::{Entrance, issuer_of};
-use super::losses::{Found, add, callers_among, foreign_account, foreign_label};
+use super::losses::{Found, add, callers_among, foreign_account};
+use super::names::{account_in, foreign_label, subject_label};
 use crate::access::level::one;
 use crate::access::subject::{Kind, Subject};
 
@@ -230,8 +231,7 @@ fn changed_roles(comparison: &Comparison<'_>) -> Result<Vec<Arc<Role>>, Failure>
 }
 
 fn role_with_arn(call: &Call<'_>, arn: &str) -> Result<Option<Arc<Role>>, Failure> {
-    let account = arn.split(':').nth(4).and_then(|id| id.parse().ok());
-    match account.zip(arn.rsplit('/').next()) {
+    match account_in(arn).zip(arn.rsplit('/').next()) {
         Some((account, name)) => call.core.records.role(&EntityName::new(account, name)),
         None => Ok(None),
     }

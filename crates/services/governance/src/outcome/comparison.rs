@@ -1,13 +1,11 @@
 //! Asks the [`Evaluator`] the same question before and after a change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use strongroom_aws::json::Json;
-use strongroom_aws::strongroom::{AssetType, kind_and_name};
 use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, Region};
-use strongroom_core::access::needs::{KeyNeed, key_with_arn};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
 use strongroom_core::harm::reach::{Account, Budget, Unchecked};
@@ -18,32 +16,30 @@ use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{KeyRecord, Record, RoleRecord, UserRecord};
 use strongroom_core::storage::scan;
 use strongroom_core::unsealed::Core;
-use strongroom_policy::OpenConditions;
 use strongroom_service_iam::harms::trusts::{self, Trust};
-use strongroom_service_secretsmanager::as_synchronized;
 use strongroom_service_secretsmanager::records::secrets::SecretRecord;
-use strongroom_service_ssm::queries::PARAMETERS;
+use strongroom_service_secretsmanager::{as_synchronized, labelled_keys};
+use strongroom_service_ssm::name::ParameterName;
+use strongroom_service_ssm::queries::{PARAMETERS, parameter};
 use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::{Cursor, Table};
 
 use super::Limits;
+use super::requests::{READ_SECRET, Request, Scope, key_need, version_under};
 use super::touched::Touched;
 use crate::SERVICE;
 use crate::access::directory::Directory;
 use crate::access::evaluator::{Evaluator, NeededKey, Sight};
-use crate::access::level::{Level, from_now};
+use crate::access::level::from_now;
 use crate::access::routes::route_values;
 use crate::access::rules::Stated;
-use crate::access::subject::{Kind, Subject, label_of};
+use crate::access::subject::{Kind, Subject};
 use crate::access::subjects::others;
 use crate::explain::{Resource, caller_with_id};
-use crate::search_keys::first_alias;
 
 /// The cost of reading a principal or a resource with its policies, in decisions.
 pub(super) const READ_COST: usize = 8;
-const READ_SECRET: &str = "secretsmanager:GetSecretValue";
 const READ_PARAMETER: &str = "ssm:GetParameter";
-const WRITE_SECRET: &str = "secretsmanager:PutSecretValue";
 
 /// One account before and after a change.
 pub(super) struct Comparison<'c> {
@@ -77,6 +73,8 @@ pub(super) enum Extent {
     Conditions,
     /// Only the reading of the versions of a secret that are yet to be written.
     NextVersion,
+    /// Only the reading of the version to which a label has moved.
+    Label,
 }
 
 /// A permission that was gained or lost.
@@ -84,35 +82,6 @@ pub(super) struct Difference {
     pub extent: Extent,
     /// Whether it has conditions on the side that allows more.
     pub is_conditional: bool,
-}
-
-/// The requests of one kind that are allowed.
-#[derive(Default)]
-pub(super) struct Access {
-    pub is_possible: bool,
-    /// The conditions of the permission on the resource, and of that on the key that it needs.
-    pub conditions: [Vec<OpenConditions>; 2],
-}
-
-/// One kind of request, apart from its caller and its resource.
-#[derive(Clone, Copy)]
-struct Request<'r> {
-    action: &'static str,
-    stated: Stated<'r>,
-    scope: Scope<'r>,
-}
-
-/// The permissions that a [`Request`] needs.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope<'s> {
-    /// Only that on the secret or parameter itself.
-    WithoutKey,
-    /// That on the resource, and that on the key of its current version, if it has one.
-    CurrentVersion,
-    /// That on the secret, and that on the key of its next version.
-    NextVersion,
-    /// That on the resource, and that on the keys of an earlier version that has this one.
-    VersionUnder(&'s str),
 }
 
 impl<'c> Comparison<'c> {
@@ -279,13 +248,40 @@ impl<'c> Comparison<'c> {
         // have another key, and another account can open its own key unnoticed.
         let counts_alone =
             direction == Direction::Gain && !matches!(resource.after, Resource::Key(..));
-        let scopes = [
+        let is_touched = self.touched.resources.contains(resource.after.arn());
+        let (former, present) = match &resource.before {
+            Some(before) if is_touched && direction == Direction::Loss => (
+                keys_by_label(self.before.call, before)?,
+                keys_by_label(self.after.call, &resource.after)?,
+            ),
+            _ => Default::default(),
+        };
+        let mut scopes = vec![
             counts_alone.then_some(Scope::WithoutKey),
             Some(Scope::CurrentVersion),
             (action == READ_SECRET).then_some(Scope::NextVersion),
         ];
+        for (label, keys) in &former {
+            let moved = present.get(label).filter(|new| *new != keys);
+            scopes.push(moved.map(|new| Scope::Label(keys, new)));
+        }
         self.compare(direction, (subject, resource), action, stated, &scopes)
             .await
+    }
+
+    /// Returns whether `subject` has gained `action` on `arn`, by identity-based policies alone.
+    pub(super) async fn gains_permission(
+        &mut self,
+        subject: &Both<Subject>,
+        arn: &str,
+        action: &'static str,
+    ) -> Result<bool, Unchecked> {
+        let resource = Both::unchanged(Resource::Own(arn.to_owned(), Vec::new()));
+        let (parties, scopes) = ((subject, &resource), [Some(Scope::WithoutKey)]);
+        let gain = self
+            .compare(Direction::Gain, parties, action, &|_| None, &scopes)
+            .await?;
+        Ok(gain.is_some())
     }
 
     /// Returns whether `key` protects earlier versions of `resource`, but not the current one.
@@ -344,14 +340,19 @@ impl<'c> Comparison<'c> {
                 continue;
             }
             self.budget.spend(1).await?;
+            let request = Request {
+                scope: scope.opposite(),
+                ..request
+            };
             let less = request.access(narrow.0, narrow.1).await?;
             // The evaluator does not tell the constraints of two grants apart.
             let may_be_granted = self.touched.grantee.is_some() && less.is_conditional();
             if may_be_granted || more.exceeds(&less) {
-                let extent = match (scope == Scope::NextVersion, less.is_possible) {
-                    (_, true) => Extent::Conditions,
-                    (true, false) => Extent::NextVersion,
-                    (false, false) => Extent::Whole,
+                let extent = match scope {
+                    _ if less.is_possible => Extent::Conditions,
+                    Scope::NextVersion => Extent::NextVersion,
+                    Scope::Label(..) => Extent::Label,
+                    _ => Extent::Whole,
                 };
                 let is_conditional = more.is_conditional();
                 return Ok(Some(Difference {
@@ -405,113 +406,6 @@ impl<T: Clone> Both<T> {
     }
 }
 
-impl Access {
-    /// Returns false only if `other` includes every request that this one does.
-    pub(super) fn exceeds(&self, other: &Self) -> bool {
-        let is_wider = |(own, limits): (&Vec<OpenConditions>, &Vec<OpenConditions>)| {
-            let mut limits = limits.iter();
-            limits.any(|limit| own.iter().all(|own| own.allow_more_than(limit)))
-        };
-        let mut parts = self.conditions.iter().zip(&other.conditions);
-        self.is_possible && (!other.is_possible || parts.any(is_wider))
-    }
-
-    pub(super) fn is_conditional(&self) -> bool {
-        self.conditions.iter().any(|all| !all.is_empty())
-    }
-}
-
-impl Request<'_> {
-    /// Evaluates it for a subject and a resource, unless one of them does not exist.
-    async fn access(
-        self,
-        evaluator: &mut Evaluator<'_>,
-        parties: Option<(&Subject, &Resource)>,
-    ) -> Result<Access, Failure> {
-        let Some((subject, resource)) = parties else {
-            return Ok(Access::default());
-        };
-        let rules = evaluator.rules(resource).await?;
-        let permission = evaluator.permission(subject, &rules, self.action, self.stated);
-        let level = permission.await?;
-        let Some(own) = conditions(evaluator, &level) else {
-            return Ok(Access::default());
-        };
-        let need = match self.scope {
-            Scope::WithoutKey => None,
-            Scope::CurrentVersion => key_need(evaluator, resource, self.action, false)?,
-            Scope::NextVersion => key_need(evaluator, resource, self.action, true)?,
-            Scope::VersionUnder(key) => {
-                let need = skip_damage(evaluator.need(resource, self.action))?.flatten();
-                need.map(|need| {
-                    of_version(&need, version_under(&need, key).unwrap_or(0), need.action)
-                })
-            }
-        };
-        let level = match need {
-            Some(need) => {
-                evaluator
-                    .key_use(subject, resource.service(), &need)
-                    .await?
-            }
-            None => Level::Always,
-        };
-        Ok(match conditions(evaluator, &level) {
-            Some(of_key) => Access {
-                is_possible: true,
-                conditions: [own, of_key],
-            },
-            None => Access::default(),
-        })
-    }
-}
-
-/// Returns the conditions of the `level` that `evaluator` has just found, or `None` if it allows
-/// nothing.
-fn conditions(evaluator: &Evaluator<'_>, level: &Level) -> Option<Vec<OpenConditions>> {
-    let noted = evaluator.take_conditions();
-    match level {
-        Level::Never => None,
-        Level::Conditional(_) => Some(noted),
-        Level::Always => Some(Vec::new()),
-    }
-}
-
-/// Returns the call of KMS that `action` makes for the current version of `resource`, or for the
-/// next version of a secret.
-fn key_need(
-    evaluator: &mut Evaluator<'_>,
-    resource: &Resource,
-    action: &'static str,
-    is_for_next: bool,
-) -> Result<Option<KeyNeed>, Failure> {
-    // A snapshot lacks the values of a secret that have been deleted since. The key of the next
-    // version then stands in for theirs.
-    if !is_for_next && let Some(need) = skip_damage(evaluator.need(resource, action))? {
-        return Ok(need.map(|need| of_version(&need, 0, need.action)));
-    }
-    let need = evaluator.need(resource, WRITE_SECRET)?;
-    Ok(need.map(|need| of_version(&need, 0, "kms:Decrypt")))
-}
-
-/// Returns the place in `need` of the first version that has `key`.
-fn version_under(need: &KeyNeed, key: &str) -> Option<usize> {
-    let mut versions = need.versions.iter();
-    versions.position(|keys| keys.iter().any(|known| known == key))
-}
-
-/// Returns the need for `action` on the keys of the version at `index` in `need`.
-fn of_version(need: &KeyNeed, index: usize, action: &'static str) -> KeyNeed {
-    KeyNeed {
-        varying: need.varying,
-        ..KeyNeed::new(
-            action,
-            need.versions.get(index).cloned(),
-            need.context.clone(),
-        )
-    }
-}
-
 /// Returns a call by the root of `account`, for the evaluator and the search of the log. It is
 /// neither run nor recorded.
 pub(super) fn root_call<'c>(
@@ -540,6 +434,22 @@ fn resource(call: &Call<'_>, arn: &str) -> Result<Option<Resource>, Failure> {
     })
 }
 
+/// Returns the keys of the version that each label of a parameter, or custom label of a secret, names.
+fn keys_by_label(
+    call: &Call<'_>,
+    resource: &Resource,
+) -> Result<BTreeMap<String, Vec<String>>, Failure> {
+    let records = &call.core.records;
+    if let Resource::Secret(secret) = resource {
+        return labelled_keys(records, &secret.record);
+    }
+    let Some(name) = ParameterName::of_arn(resource.arn()) else {
+        return Ok(BTreeMap::new());
+    };
+    let found = parameter(records, &name)?;
+    Ok(found.map_or_else(BTreeMap::new, |found| found.record.labelled_keys()))
+}
+
 /// Returns the root, user or role with this unique ID.
 pub(super) fn member(call: &Call<'_>, id: &str) -> Result<Option<Subject>, Failure> {
     let Some(caller) = caller_with_id(call.core, id, &call.region)? else {
@@ -552,33 +462,4 @@ pub(super) fn member(call: &Call<'_>, id: &str) -> Result<Option<Subject>, Failu
         subject.tags = Some(role.record.tags.clone());
     }
     Ok(Some(subject))
-}
-
-/// Names a key, secret, parameter or role in a message to the account of `call`.
-pub(super) fn resource_label(call: &Call<'_>, arn: &str) -> String {
-    let account = arn.split(':').nth(4).and_then(|id| id.parse().ok());
-    if account.is_some_and(|account: AccountId| account != call.caller.account) {
-        return arn.to_owned();
-    }
-    match kind_and_name(arn) {
-        Some((AssetType::Key, id)) => {
-            // The ID still identifies the key, so a failure costs only comfort.
-            let key = key_with_arn(&call.core.records, arn).ok().flatten();
-            let alias = key.and_then(|key| first_alias(call, &key.name).ok().flatten());
-            format!("the key {}", alias.as_deref().unwrap_or(id))
-        }
-        Some((kind, name)) => format!("the {} {name}", kind.as_str()),
-        None => label_of(arn),
-    }
-}
-
-/// Names a subject in a message to the account `own`, which learns only the ID of another account.
-pub(super) fn subject_label(own: AccountId, subject: &Subject) -> String {
-    match subject.kind {
-        Kind::Everyone => "everybody".to_owned(),
-        _ if subject.account != own => format!("account {}", subject.account),
-        Kind::Root => "the root user".to_owned(),
-        Kind::Service => subject.name.clone(),
-        _ => label_of(subject.role_arn().unwrap_or(&subject.name)),
-    }
 }

@@ -9,7 +9,8 @@ use strongroom_core::harm::reach::Unchecked;
 use strongroom_core::identity::{Role, show};
 use strongroom_policy::{Grammar, Policy, Principal, public_trust};
 
-use super::comparison::{Access, Both, Comparison, READ_COST};
+use super::comparison::{Both, Comparison, READ_COST};
+use super::requests::Access;
 use crate::access::directory::{Directory, with_assumption};
 use crate::access::key_policy::{KeyPolicy, admitted};
 use crate::access::level::{Known, Level, from_now, open_conditions};

@@ -6,30 +6,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use strongroom_audit::cloudtrail::{Filter, Use};
+use strongroom_audit::cloudtrail::Use;
 use strongroom_aws::strongroom::kind_and_name;
 use strongroom_base::UnixMillis;
-use strongroom_base::id::{AccountId, Region};
+use strongroom_base::id::AccountId;
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Failure, Unreadable, log_failure};
+use strongroom_core::failure::Failure;
 use strongroom_core::harm::reach::Unchecked;
-use strongroom_core::harm::statements::may_allow_less;
 use strongroom_core::harm::{NAMES_SHOWN_MAX, enumerate};
-use strongroom_core::identity::documents_of_group;
-use strongroom_core::storage::records::{GroupRecord, Millis, RoleRecord, UserRecord};
-use strongroom_core::storage::repository::EntityName;
+use strongroom_core::storage::records::Millis;
 use strongroom_core::unsealed::Core;
-use strongroom_policy::{Grammar, Policy};
-use strongroom_service_cloudtrail::search::{RecentUses, recent_uses};
+use strongroom_service_secretsmanager::secret::{CURRENT, PREVIOUS};
 use strongroom_service_ssm::name::ParameterName;
 use strongroom_service_ssm::queries::parameter;
-use strongroom_store::Table;
 
 use super::assumptions;
-use super::comparison::{
-    Both, Comparison, Direction, Extent, resource_label, root_call, subject_label,
-};
-use super::touched::holds_any;
+use super::comparison::{Both, Comparison, Direction, Extent};
+use super::holders::holders;
+use super::names::{foreign_label, resource_label, subject_label};
+use super::requests::DECRYPT;
+use super::searches::{principal_filters, search, searches};
 use crate::access::routes::route_values;
 use crate::access::subject::{Kind, Subject};
 use crate::allow::rights::{calls_on, uses_of};
@@ -38,12 +34,6 @@ use crate::explain::Resource;
 /// A caller is recent for this many days.
 const RECENT_DAYS: i64 = 7;
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
-/// Up to this number of principals, the log is searched for each. Otherwise it is read whole.
-const SEARCHES_MAX: usize = 16;
-const DECRYPT: &str = "kms:Decrypt";
-/// Stands for the guardrail of an account that has none.
-const NO_GUARDRAIL: &str =
-    r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"*","Resource":"*"}}"#;
 
 /// The lost actions, by the extent of the loss, the ARN of the resource and the label of the caller.
 pub(super) type Found = BTreeMap<(Extent, String), BTreeMap<String, BTreeSet<&'static str>>>;
@@ -221,7 +211,12 @@ impl Losses {
             let callers = self.recent.get(&(extent, arn.to_owned()));
             callers.is_some_and(|callers| callers.contains_key(&label))
         };
-        let extents = [Extent::Whole, Extent::Conditions, Extent::NextVersion];
+        let extents = [
+            Extent::Whole,
+            Extent::Conditions,
+            Extent::NextVersion,
+            Extent::Label,
+        ];
         let is_reported = extents.into_iter().any(is_known);
         let (Some((kind, _)), false) = (kind_and_name(arn), is_reported) else {
             return Ok(());
@@ -290,6 +285,9 @@ fn describe(call: &Call<'_>, found: &Found) -> Option<String> {
             Extent::NextVersion => {
                 format!("{who} will be unable to decrypt the next version of {resource}")
             }
+            Extent::Label => {
+                format!("{who} cannot decrypt the version to which a label of {resource} has moved")
+            }
         }
     });
     let mut parts = Vec::from_iter(parts.take(NAMES_SHOWN_MAX));
@@ -298,30 +296,16 @@ fn describe(call: &Call<'_>, found: &Found) -> Option<String> {
     Some(parts.join("; "))
 }
 
-/// Searches the logs of the running server for an account's uses since a time. A search that fails
-/// counts as incomplete.
-async fn search(
-    (core, account, start): (&Core, AccountId, UnixMillis),
-    region: &Region,
-    filter: Filter,
-) -> Result<RecentUses, Failure> {
-    let call = root_call(core, account, region)?;
-    let found = recent_uses(&call, filter, start).await;
-    Ok(found.unwrap_or_else(|failure| {
-        log_failure(&failure, "", call.op.name);
-        RecentUses {
-            uses: BTreeMap::new(),
-            is_complete: false,
-        }
-    }))
-}
-
-/// Returns when the current version of a secret or parameter was written.
+/// Returns a time since which a secret or parameter has had its current version.
 fn current_since(call: &Call<'_>, resource: &Resource) -> Result<Option<Millis>, Failure> {
     if let Resource::Secret(secret) = resource {
-        let current = secret.record.labelled("AWSCURRENT");
-        let version = current.and_then(|id| secret.record.version(id));
-        return Ok(version.map(|version| version.created));
+        let record = &secret.record;
+        let created = |label: &str| Some(record.version(record.labelled(label)?)?.created);
+        // The time of a rollback is not stored, but it is no later than the last change.
+        return Ok(match created(PREVIOUS) > created(CURRENT) {
+            true => Some(record.changed),
+            false => created(CURRENT),
+        });
     }
     let Some(name) = ParameterName::of_arn(resource.arn()) else {
         return Ok(None);
@@ -334,15 +318,6 @@ fn current_since(call: &Call<'_>, resource: &Resource) -> Result<Option<Millis>,
 pub(super) fn foreign_account(call: &Call<'_>, used: &Use) -> Option<AccountId> {
     let account = used.principal_id.parse::<AccountId>().ok();
     account.filter(|account| *account != call.caller.account)
-}
-
-/// Names the callers of another account, which the policies divide into this many `subjects`. The
-/// log does not show which of them has called.
-pub(super) fn foreign_label(account: AccountId, subjects: usize) -> String {
-    match subjects {
-        1 => format!("account {account}"),
-        _ => format!("some callers of account {account}"),
-    }
 }
 
 /// The log does not show for which secret another account has decrypted with a touched key.
@@ -400,6 +375,8 @@ fn actions_of(used: &Use, arn: &str) -> Vec<&'static str> {
     let is_meant = |action: &&str| {
         let (_, operation) = action.split_once(':').unwrap_or_default();
         match (&used.through, used.action.as_str()) {
+            // Whoever writes, as a backup does, must be able to read when the time comes.
+            (None, called) if *action == DECRYPT && is_encryption(called) => true,
             (None, called) => called == *action,
             (Some(_), DECRYPT) => operation.starts_with("Get"),
             (Some(_), _) => matches!(operation, "PutParameter" | "PutSecretValue"),
@@ -408,105 +385,6 @@ fn actions_of(used: &Use, arn: &str) -> Vec<&'static str> {
     all.into_iter().filter(is_meant).collect()
 }
 
-/// Returns the searches of the log that find the callers whom the change can have affected.
-async fn searches(
-    comparison: &mut Comparison<'_>,
-    holders: &BTreeSet<String>,
-) -> Result<Vec<(Region, Filter)>, Unchecked> {
-    let region_of = |arn: &String| arn.split(':').nth(3)?.parse::<Region>().ok();
-    let (touched, mut searches) = (comparison.touched, Vec::new());
-    for arn in &touched.resources {
-        // Neither a new grant nor a new resource takes anything.
-        let resource = comparison.resource(arn).await?;
-        if touched.grantee.is_none() && resource.is_some_and(|both| both.before.is_some()) {
-            let filter = Filter {
-                resource: Some(arn.clone()),
-                ..Filter::default()
-            };
-            searches.extend(region_of(arn).map(|region| (region, filter)));
-        }
-    }
-    if holders.is_empty() {
-        return Ok(searches);
-    }
-    let everything = comparison.everything().await?;
-    let mut regions = BTreeSet::from_iter(everything.iter().filter_map(region_of));
-    regions.insert(comparison.after.call.region.clone());
-    for region in &regions {
-        let filters = principal_filters(holders).into_iter();
-        searches.extend(filters.map(|filter| (region.clone(), filter)));
-    }
-    Ok(searches)
-}
-
-/// Returns filters that together select at least the calls of the `holders`.
-fn principal_filters(holders: &BTreeSet<String>) -> Vec<Filter> {
-    let filter = |id: &String| Filter {
-        principal: Some(id.clone()),
-        ..Filter::default()
-    };
-    match holders.len() <= SEARCHES_MAX {
-        true => holders.iter().map(filter).collect(),
-        false => vec![Filter::default()],
-    }
-}
-
-/// Returns the unique IDs of the principals whose guardrail, groups or managed policies may allow
-/// less.
-async fn holders(comparison: &Comparison<'_>) -> Result<BTreeSet<String>, Unchecked> {
-    if let Some([old, new]) = &comparison.touched.guardrails {
-        let guardrail = |text: &Option<String>| parse(text.as_deref().unwrap_or(NO_GUARDRAIL));
-        if may_allow_less(&[guardrail(old)?], &[guardrail(new)?]) {
-            return comparison.member_ids().await;
-        }
-    }
-    let (before, after) = (comparison.before.call, comparison.after.call);
-    let (mut groups, mut policies) = (Vec::new(), Vec::new());
-    for id in &comparison.touched.groups {
-        if may_allow_less(&group_policies(before, id)?, &group_policies(after, id)?) {
-            groups.push(id.clone());
-        }
-    }
-    for name in &comparison.touched.policies {
-        if may_allow_less(
-            &managed_policy(before, name)?,
-            &managed_policy(after, name)?,
-        ) {
-            policies.push(name.clone());
-        }
-    }
-    let mut ids = BTreeSet::new();
-    if !policies.is_empty() {
-        let group = |it: GroupRecord| holds_any(&it.policies, &policies).then_some(it.entity.id);
-        let role = |it: RoleRecord| holds_any(&it.policies, &policies).then_some(it.entity.id);
-        groups.extend(comparison.list(Table::Groups, group).await?);
-        ids.extend(comparison.list(Table::Roles, role).await?);
-    }
-    if !groups.is_empty() || !policies.is_empty() {
-        let user = |user: UserRecord| {
-            let is_member = user.group_ids.iter().any(|id| groups.contains(id));
-            (is_member || holds_any(&user.policies, &policies)).then_some(user.entity.id)
-        };
-        ids.extend(comparison.list(Table::Users, user).await?);
-    }
-    Ok(ids)
-}
-
-fn group_policies(call: &Call<'_>, id: &str) -> Result<Vec<Policy>, Failure> {
-    let records = &call.core.records;
-    let group = records.group_with_id(id)?.ok_or(Unreadable)?;
-    let documents = documents_of_group(records, &call.caller, &group)?.identity;
-    documents
-        .iter()
-        .map(|document| parse(&document.text))
-        .collect()
-}
-
-fn managed_policy(call: &Call<'_>, name: &EntityName) -> Result<[Policy; 1], Failure> {
-    let policy = call.core.records.managed_policy(name)?.ok_or(Unreadable)?;
-    Ok([parse(policy.record.document().ok_or(Unreadable)?)?])
-}
-
-fn parse(document: &str) -> Result<Policy, Failure> {
-    Ok(Policy::parse_stored(document, Grammar::Identity).map_err(|_| Unreadable)?)
+fn is_encryption(action: &str) -> bool {
+    matches!(action, "kms:Encrypt" | "kms:ReEncryptTo") || action.starts_with("kms:GenerateDataKey")
 }

@@ -15,7 +15,8 @@ use strongroom_core::operation::ResourceKind;
 use strongroom_core::storage::records::GrantParty;
 use strongroom_policy::{Grammar, Listed, Policy, matches_pattern};
 
-use super::comparison::{Both, Comparison, Difference, Direction, resource_label};
+use super::comparison::{Both, Comparison, Difference, Direction};
+use super::names::resource_label;
 use super::routes::{self, Route, outsider_label};
 use super::touched::holds_any;
 use crate::access::rules::document_of;
@@ -24,6 +25,8 @@ use crate::explain::{Resource, caller_with_id};
 
 /// These actions give no access to a resource that exists.
 const CREATIONS: [&str; 2] = ["kms:CreateKey", "secretsmanager:CreateSecret"];
+/// The services whose own resources are examined only for a role whose boundary has changed.
+const FURTHER_SERVICES: [&str; 3] = ["acm", "acm-pca", "s3"];
 
 /// The ARNs of the opened resources, by the ARN of the role that leads to them, if any, and by the
 /// label of the outsider.
@@ -107,6 +110,10 @@ impl Openings {
         if route.known.is_empty() || !may_have_grant(comparison, &subject.after) {
             return Ok(());
         }
+        if touched.boundaries.iter().any(|changed| changed == id) {
+            self.add_further_services(comparison, &subject, &route.known)
+                .await?;
+        }
         let is_changed = touched.roles.contains(&role.record.entity.name())
             || holds_any(&role.record.policies, &touched.policies)
             || touched.guardrails.is_some();
@@ -159,6 +166,33 @@ impl Openings {
                 && gain(comparison, role, &resource).await?.is_some()
             {
                 self.add(Some(&role.after.name), outsiders, arn);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the first action of each of the [`FURTHER_SERVICES`] that `role` has gained, in place of
+    /// a resource.
+    async fn add_further_services(
+        &mut self,
+        comparison: &mut Comparison<'_>,
+        role: &Both<Subject>,
+        outsiders: &BTreeSet<String>,
+    ) -> Result<(), Unchecked> {
+        let call = comparison.after.call;
+        let patterns = resource_patterns(call, &role.after)?;
+        for service in FURTHER_SERVICES {
+            let mut actions = call.core.catalog.needs(service).actions.to_vec();
+            actions.extend(actions_on(call, service));
+            'service: for action in actions {
+                for pattern in &patterns {
+                    if (pattern == "*" || pattern.split(':').nth(2) == Some(service))
+                        && comparison.gains_permission(role, pattern, action).await?
+                    {
+                        self.add(Some(&role.after.name), outsiders, action);
+                        break 'service;
+                    }
+                }
             }
         }
         Ok(())
@@ -259,6 +293,20 @@ fn future_names(
     role: &Subject,
     existing: &[String],
 ) -> Result<BTreeSet<String>, Failure> {
+    let patterns = resource_patterns(call, role)?;
+    let is_new = |pattern: &String| {
+        matches!(pattern.split(':').nth(2), Some("secretsmanager" | "ssm"))
+            && !existing.iter().any(|arn| matches_pattern(pattern, arn))
+    };
+    let complete = |pattern: String| match pattern.contains(":secret:") && pattern.ends_with('*') {
+        true => format!("{pattern}-{UNKNOWN_SUFFIX}"),
+        false => pattern,
+    };
+    Ok(patterns.into_iter().filter(is_new).map(complete).collect())
+}
+
+/// Returns the resources that the identity-based policies of `role` list.
+fn resource_patterns(call: &Call<'_>, role: &Subject) -> Result<BTreeSet<String>, Failure> {
     let id = role.id.as_deref().unwrap_or_default();
     let Some(caller) = caller_with_id(call.core, id, &call.region)? else {
         return Ok(BTreeSet::new());
@@ -270,13 +318,5 @@ fn future_names(
         let listed = policy.statements().iter().flat_map(|one| &one.resources);
         patterns.extend(listed.flat_map(Listed::values).cloned());
     }
-    let is_new = |pattern: &String| {
-        matches!(pattern.split(':').nth(2), Some("secretsmanager" | "ssm"))
-            && !existing.iter().any(|arn| matches_pattern(pattern, arn))
-    };
-    let complete = |pattern: String| match pattern.contains(":secret:") && pattern.ends_with('*') {
-        true => format!("{pattern}-{UNKNOWN_SUFFIX}"),
-        false => pattern,
-    };
-    Ok(patterns.into_iter().filter(is_new).map(complete).collect())
+    Ok(patterns)
 }

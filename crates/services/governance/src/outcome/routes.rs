@@ -13,8 +13,9 @@ use strongroom_core::identity::Role;
 use strongroom_core::storage::repository::EntityName;
 use strongroom_service_iam::harms::trusts::Trust;
 
-use super::comparison::{Comparison, READ_COST, member, subject_label};
+use super::comparison::{Comparison, READ_COST, member};
 use super::entrance::{Entrance, issuer_of};
+use super::names::subject_label;
 use crate::access::directory::can_assume;
 use crate::access::subject::{Kind, Subject};
 

@@ -1,4 +1,5 @@
-//! Tests the limits of the judgement, and the state in which it sees a waiting change.
+//! Tests which changes are judged, the limits of the judgement, and the state in which it sees a
+//! waiting change.
 
 use std::future::ready;
 use std::sync::Mutex;
@@ -8,6 +9,7 @@ use strongroom_audit::Value;
 use strongroom_core::audit::log::Arrival;
 use strongroom_core::catalog::Task;
 use strongroom_core::harm::Subject;
+use strongroom_core::harm::tables::affect_access;
 use strongroom_core::unsealed::{AuditWatcher, Flush};
 
 use super::*;
@@ -16,9 +18,13 @@ use crate::workbench::Bench;
 const OTHER: &str = "444455556666";
 const USE_KEYS: &str = r#"{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"kms:Encrypt","Resource":"*"}}"#;
 
-/// Has every change judged, and collects the sentences about openings.
+/// Has every change of access judged.
 #[derive(Default)]
-struct Collector(Mutex<Vec<String>>);
+struct Collector {
+    /// The number of changes that it has stored.
+    stored: Mutex<usize>,
+    openings: Mutex<Vec<String>>,
+}
 
 /// An account with three keys, and the role `shared`, which another account can assume.
 struct Account {
@@ -34,6 +40,10 @@ impl AuditWatcher for Collector {
         _: Option<&'w Value>,
         changes: Changes,
     ) -> Task<'w, Changes> {
+        if !affect_access(core, &changes) {
+            return Box::pin(ready(changes));
+        }
+        *self.stored.lock().unwrap() += 1;
         let pending = PendingChange::of(&Subject {
             record: &Record::decode(record).unwrap(),
             core: Some(core),
@@ -45,7 +55,10 @@ impl AuditWatcher for Collector {
     }
 
     fn conclude(&self, _: &Core, _: Record, verdict: &Verdict, changes: Changes) -> Changes {
-        self.0.lock().unwrap().extend(verdict.opening.clone());
+        self.openings
+            .lock()
+            .unwrap()
+            .extend(verdict.opening.clone());
         changes
     }
 
@@ -79,6 +92,24 @@ impl Account {
         Box::pin(call).await.unwrap();
     }
 
+    async fn new_key(&self) -> String {
+        let created = self.bench.call("CreateKey", &json!({})).await.unwrap();
+        created["KeyMetadata"]["Arn"].as_str().unwrap().to_owned()
+    }
+
+    /// Makes each call of `service`, and checks whether it has stored a change to be judged.
+    async fn check_judged(&self, service: &str, calls: &[(&str, serde_json::Value, bool)]) {
+        let (bench, root) = (&self.bench, self.bench.root());
+        let service = bench.core.catalog.definition(service).unwrap().service;
+        for (operation, input, is_judged) in calls {
+            *self.collector.stored.lock().unwrap() = 0;
+            let call = bench.json_with(&root, "us-east-1", service, operation, input);
+            Box::pin(call).await.unwrap();
+            let stored = *self.collector.stored.lock().unwrap();
+            assert_eq!(stored, usize::from(*is_judged), "{operation} {input}");
+        }
+    }
+
     async fn share_keys(&self) {
         let parameters = [("PolicyName", "work"), ("PolicyDocument", USE_KEYS)];
         self.change_role("PutRolePolicy", &parameters).await;
@@ -87,7 +118,7 @@ impl Account {
     async fn openings(&self, limits: Limits) -> Vec<String> {
         let judged = Box::pin(judge_backlog(&self.bench.core, limits)).await;
         judged.unwrap();
-        take(&mut *self.collector.0.lock().unwrap())
+        take(&mut *self.collector.openings.lock().unwrap())
     }
 }
 
@@ -140,4 +171,77 @@ async fn a_waiting_change_is_judged_with_the_trust_policies_of_its_time() {
         openings[0].ends_with("through role/shared."),
         "{openings:?}"
     );
+}
+
+#[tokio::test]
+async fn a_write_of_a_secret_is_judged_only_if_it_can_affect_access() {
+    let account = Account::new().await;
+    let (first, second) = (account.new_key().await, account.new_key().await);
+    let id = |number: u8| format!("{number:032}");
+    let put =
+        |number| json!({"SecretId": "db", "SecretString": "x", "ClientRequestToken": id(number)});
+    let label = |label: &str, from: Option<u8>, to: u8| {
+        let mut input = json!({"SecretId": "db", "VersionStage": label, "MoveToVersionId": id(to)});
+        if let Some(from) = from {
+            input["RemoveFromVersionId"] = json!(id(from));
+        }
+        input
+    };
+    let alias = |key: &str| json!({"AliasName": "alias/db", "TargetKeyId": key});
+    account
+        .check_judged("kms", &[("CreateAlias", alias(&first), true)])
+        .await;
+    let creation = json!({"Name": "db", "KmsKeyId": "alias/db"});
+    let stage = "UpdateSecretVersionStage";
+    let calls = [
+        ("CreateSecret", creation, false),
+        ("PutSecretValue", put(1), false),
+        ("PutSecretValue", put(2), false),
+        (
+            "UpdateSecret",
+            json!({"SecretId": "db", "Description": "a"}),
+            false,
+        ),
+        (stage, label("live", None, 1), false),
+        (stage, label("live", Some(1), 2), false),
+    ];
+    account.check_judged("secretsmanager", &calls).await;
+    account
+        .check_judged("kms", &[("UpdateAlias", alias(&second), true)])
+        .await;
+    let tags = json!({"SecretId": "db", "Tags": [{"Key": "team", "Value": "shop"}]});
+    let calls = [
+        ("PutSecretValue", put(3), true),
+        ("PutSecretValue", put(4), false),
+        (stage, label("live", Some(2), 4), true),
+        (stage, label("AWSCURRENT", Some(4), 3), false),
+        (stage, label("AWSCURRENT", Some(3), 1), true),
+        ("TagResource", tags, true),
+    ];
+    account.check_judged("secretsmanager", &calls).await;
+}
+
+#[tokio::test]
+async fn a_write_of_a_parameter_or_key_is_judged_only_if_it_can_affect_access() {
+    let account = Account::new().await;
+    let (first, second) = (account.new_key().await, account.new_key().await);
+    let put = |key: &str| json!({"Name": "/a", "Value": "x", "Type": "SecureString", "KeyId": key, "Overwrite": true});
+    let label =
+        |version: u8| json!({"Name": "/a", "ParameterVersion": version, "Labels": ["live"]});
+    let calls = [
+        ("PutParameter", put(&first), false),
+        ("PutParameter", put(&first), false),
+        ("PutParameter", put(&second), true),
+        ("LabelParameterVersion", label(1), false),
+        ("LabelParameterVersion", label(2), false),
+        ("LabelParameterVersion", label(3), true),
+    ];
+    account.check_judged("ssm", &calls).await;
+    let tags = json!({"KeyId": first, "Tags": [{"TagKey": "team", "TagValue": "shop"}]});
+    let calls = [
+        ("CreateKey", json!({}), false),
+        ("EnableKeyRotation", json!({"KeyId": first}), false),
+        ("TagResource", tags, true),
+    ];
+    account.check_judged("kms", &calls).await;
 }

@@ -1,5 +1,4 @@
-//! Reads from the rows of a change which resources and identities it concerns. The judgement never
-//! asks which operation has written them.
+//! Reads from the rows of a change which resources and identities it concerns.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +7,7 @@ use strongroom_core::failure::Unreadable;
 use strongroom_core::storage::key::KeyName;
 use strongroom_core::storage::records::{
     AccountRecord, GrantParty, GrantRecord, GroupRecord, ManagedPolicyRecord, PoliciesRecord,
-    PolicyReference, Record, RoleRecord,
+    PolicyReference, Record, RoleRecord, UserRecord,
 };
 use strongroom_core::storage::repository::EntityName;
 use strongroom_core::storage::repository::snapshots::{RowChange, Side};
@@ -17,6 +16,8 @@ use strongroom_service_ssm::queries::PARAMETERS;
 use strongroom_service_ssm::records::ParameterRecord;
 use strongroom_store::Table;
 
+use super::names::account_in;
+
 /// The tables whose rows are named by an account, a Region and the ID of a key.
 const KEY_TABLES: [Table; 4] = [
     Table::Grants,
@@ -24,9 +25,21 @@ const KEY_TABLES: [Table; 4] = [
     Table::Keys,
     Table::Policies,
 ];
+/// The other tables whose rows [`Touched`] understands.
+const OTHER_TABLES: [Table; 9] = [
+    Table::Accounts,
+    Table::Aliases,
+    Table::Entities,
+    Table::Groups,
+    Table::ManagedPolicies,
+    Table::Roles,
+    Table::Secrets,
+    Table::Users,
+    PARAMETERS,
+];
 
-/// The parts of one account that a change has written. Users are missing: no outsider can become
-/// one, and a change of a user names whoever loses access by it.
+/// The parts of one account that a change has written. Most changes of users are missing: no
+/// outsider can become one, and such a change names whoever loses access by it.
 #[derive(Default)]
 pub(super) struct Touched {
     /// The ARNs of keys, secrets and parameters.
@@ -38,6 +51,10 @@ pub(super) struct Touched {
     pub roles: Vec<EntityName>,
     /// The unique IDs of the existing roles among them whose trust policy or tags have changed.
     pub trusts: Vec<String>,
+    /// The unique IDs of the roles among them whose boundary was removed or replaced.
+    pub boundaries: Vec<String>,
+    /// The unique IDs of the users who have lost a group by its removal.
+    pub former_members: Vec<String>,
     /// The unique IDs of the groups with members whose policies have changed.
     pub groups: Vec<String>,
     /// The managed policies in use whose document has changed.
@@ -47,11 +64,21 @@ pub(super) struct Touched {
 }
 
 impl Touched {
-    pub(super) fn of(owner: AccountId, rows: &[RowChange]) -> Result<Self, Unreadable> {
+    /// Fails for a row of an unknown table, so that its change is reported as unchecked.
+    pub(super) fn of(
+        owner: AccountId,
+        rows: &[RowChange],
+        is_part_of_removal: bool,
+    ) -> Result<Self, Unreadable> {
         let mut touched = Self::default();
         for row in rows {
+            let mut known = KEY_TABLES.into_iter().chain(OTHER_TABLES);
+            known.find(|table| row.is_in(*table)).ok_or(Unreadable)?;
             if row.component(0) == Some(owner.as_str()) {
                 touched.add(owner, row)?;
+            }
+            if is_part_of_removal && let [_, Some(user)] = read::<UserRecord>(row, Table::Users)? {
+                touched.former_members.push(user.entity.id);
             }
         }
         Ok(touched)
@@ -88,7 +115,7 @@ impl Touched {
             // The replicas in the same account follow in a later commit.
             if old.is_some_and(|old| old.policy != new.policy || old.tags != new.tags) {
                 let replicas = new.replicas.into_iter().map(|replica| replica.arn);
-                let is_own = |arn: &String| arn.split(':').nth(4) == Some(owner.as_str());
+                let is_own = |arn: &String| account_in(arn) == Some(owner);
                 self.resources.extend(replicas.filter(is_own));
             }
         }
@@ -100,6 +127,10 @@ impl Touched {
         }
         if let [old, Some(new)] = read::<RoleRecord>(row, Table::Roles)? {
             self.roles.push(new.entity.name());
+            let boundary = old.as_ref().and_then(|old| old.policies.boundary.as_ref());
+            if boundary.is_some() && boundary != new.policies.boundary.as_ref() {
+                self.boundaries.push(new.entity.id.clone());
+            }
             if old.is_some_and(|old| old.trust != new.trust || old.tags != new.tags) {
                 self.trusts.push(new.entity.id);
             }

@@ -14,7 +14,8 @@ use strongroom_core::audit::log::Arrival;
 use strongroom_core::catalog::Task;
 use strongroom_core::failure::Failure;
 use strongroom_core::harm::pending::PendingChange;
-use strongroom_core::harm::{Declaration, Search, Subject, Urgency};
+use strongroom_core::harm::tables::affect_access;
+use strongroom_core::harm::{ANY_OPERATION, Declaration, Search, Subject, Urgency};
 use strongroom_core::storage::repository::Changes;
 use strongroom_core::threads::sharded::locked;
 use strongroom_core::unsealed::{AuditWatcher, Core, Flush, Verdict};
@@ -170,12 +171,13 @@ impl Watcher {
     }
 
     /// Adds to `changes` the events of a record that is about to be committed with them, and the
-    /// change itself if it must be judged.
+    /// change itself if it `affects_access`.
     async fn add_change(
         &self,
         core: &Core,
         mut record: Record,
         parameters: Option<&Value>,
+        affects_access: bool,
         changes: Changes,
     ) -> Changes {
         if record.parameters.is_none() {
@@ -194,7 +196,7 @@ impl Watcher {
         };
         let found = found.as_ref();
         let events = self.select(&Subject { found, ..subject }, of_call);
-        let pending = match self.awaits_verdict(&subject) {
+        let pending = match affects_access && self.awaits_verdict(&subject) {
             true => PendingChange::of(&subject),
             false => None,
         };
@@ -318,11 +320,14 @@ impl AuditWatcher for Watcher {
         parameters: Option<&'w Value>,
         changes: Changes,
     ) -> Task<'w, Changes> {
-        let head = Record::head_in(record).filter(|head| self.operations.contains(head.operation));
+        let affects_access =
+            self.operations.contains(ANY_OPERATION) && affect_access(core, &changes);
+        let head = Record::head_in(record)
+            .filter(|head| affects_access || self.operations.contains(head.operation));
         let Some(record) = head.and_then(|_| decode(record)) else {
             return Box::pin(future::ready(changes));
         };
-        Box::pin(self.add_change(core, record, parameters, changes))
+        Box::pin(self.add_change(core, record, parameters, affects_access, changes))
     }
 
     fn conclude(
@@ -422,7 +427,8 @@ fn of_operation<'r>(rule: &'r Rule, record: &Record) -> Vec<Candidate<'r>> {
     rule.declarations
         .iter()
         .filter(|declared| {
-            declared.operation == record.operation && declared.service == record.service
+            declared.operation == ANY_OPERATION
+                || declared.operation == record.operation && declared.service == record.service
         })
         .map(|declared| (rule, Some(declared.declaration)))
         .collect()

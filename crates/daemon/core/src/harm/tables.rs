@@ -1,0 +1,77 @@
+//! Decides from the rows that a commit writes whether it can change who may use a key, secret or
+//! parameter. No operation can therefore escape the judgement (docs/design/notifications.md).
+
+use strongroom_store::{Name, Table};
+
+use crate::failure::Failure;
+use crate::storage::records::Record;
+use crate::storage::repository::{Changes, Repository};
+use crate::unsealed::Core;
+
+/// The tables that decide access, besides those that the services declare in their `Needs`.
+static IDENTITY_TABLES: [AccessTable; 6] = [
+    AccessTable::whole(Table::Accounts),
+    AccessTable::whole(Table::Entities),
+    AccessTable::whole(Table::Groups),
+    AccessTable::whole(Table::ManagedPolicies),
+    AccessTable::whole(Table::Roles),
+    AccessTable::whole(Table::Users),
+];
+
+/// A table whose rows decide access.
+pub struct AccessTable {
+    pub table: Table,
+    /// Returns false for a write that cannot affect access. It must destructure its record without
+    /// `..`, so that a new field does not compile until it is classified.
+    pub affects_access: fn(&Write<'_>) -> Result<bool, Failure>,
+}
+
+/// One row of a commit that is about to be made.
+pub struct Write<'w> {
+    /// The state before the commit.
+    pub records: &'w Repository,
+    /// The whole commit.
+    pub changes: &'w Changes,
+    name: &'w Name,
+    new: Option<&'w [u8]>,
+}
+
+impl AccessTable {
+    /// Declares a table of which every write is judged.
+    pub const fn whole(table: Table) -> Self {
+        Self {
+            table,
+            affects_access: |_| Ok(true),
+        }
+    }
+}
+
+impl Write<'_> {
+    /// Returns the row's record before and after the commit.
+    pub fn sides<R: Record>(&self) -> Result<[Option<R>; 2], Failure> {
+        let old = self.records.read::<R>(self.name)?;
+        let new = self.new.map(|bytes| R::from_bytes(bytes)).transpose()?;
+        Ok([old.map(|stored| stored.record), new])
+    }
+}
+
+/// Returns whether `changes` must be judged. That includes a write that cannot be classified.
+pub fn affect_access(core: &Core, changes: &Changes) -> bool {
+    changes.writes().any(|(name, _, new)| {
+        let write = Write {
+            records: &core.records,
+            changes,
+            name,
+            new,
+        };
+        let declared = all(core).find(|declared| declared.table == name.table());
+        declared.is_some_and(|declared| (declared.affects_access)(&write).unwrap_or(true))
+    })
+}
+
+/// Returns the tables whose rows decide access.
+pub(super) fn all(core: &Core) -> impl Iterator<Item = &'static AccessTable> {
+    let definitions = core.catalog.definitions();
+    let declared = definitions.flat_map(|definition| definition.needs.tables);
+    IDENTITY_TABLES.iter().chain(declared)
+}
