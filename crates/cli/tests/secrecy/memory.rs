@@ -22,7 +22,7 @@ pub(crate) enum Way {
     ProcessVm,
     /// /proc/PID/mem.
     ProcMem,
-    /// gdb's `gcore -a`.
+    /// A core file of all mappings, written by GDB.
     Core,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Sweep {
     pub(crate) hits: Hits,
 }
 
-/// Searches the memory of `pid`; nothing where gcore is not installed.
+/// Searches the memory of `pid`; nothing where GDB is not installed.
 pub(crate) fn sweep(pid: u32, way: Way, search: &Search<'_>) -> Option<Sweep> {
     match way {
         Way::ProcessVm => {
@@ -64,7 +64,7 @@ pub(crate) fn assert_only(whose: &str, pid: u32, needles: &Needles, expected: &[
     let search = needles.search();
     for way in Way::ALL {
         let Some(Sweep { bytes, hits }) = sweep(pid, way, &search) else {
-            strongroom_testkit::skip("gcore is not installed, so no core was searched");
+            strongroom_testkit::skip("GDB is not installed, so no core was searched");
             continue;
         };
         println!(
@@ -141,20 +141,21 @@ fn maps(pid: u32) -> Vec<Map> {
 
 fn sweep_core(pid: u32, search: &Search<'_>) -> Option<Sweep> {
     let folder = tempfile::tempdir().unwrap();
-    let run = Command::new("gcore")
-        .arg("-a")
-        .arg("-o")
-        .arg(folder.path().join("core"))
-        .arg(pid.to_string())
+    let run = Command::new("gdb")
+        .args(["--nx", "--batch"])
+        // Without the program's file, GDB reads no symbols, which takes longer than the dump.
+        .args(["-iex", "set sysroot /dev/null"])
+        .args(["-ex", "set use-coredump-filter off"])
+        .args(["-ex", "set dump-excluded-mappings on"])
+        .args(["-ex", &format!("attach {pid}"), "-ex", "gcore core"])
+        .current_dir(folder.path())
+        .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status();
     let status = run.ok()?;
-    assert!(status.success(), "gcore: {status}");
-    Some(sweep_file(
-        &folder.path().join(format!("core.{pid}")),
-        search,
-    ))
+    assert!(status.success(), "gdb: {status}");
+    Some(sweep_file(&folder.path().join("core"), search))
 }
 
 /// Searches a file of any size.
