@@ -103,7 +103,8 @@ def test_unused_lists_a_group_s_permission_that_only_a_colleague_used(me: Workst
     me.run("key create --alias orders")
     me.run("allow shop --key orders")
     since = start_period()
-    client(me, "kms", user="erin").encrypt(KeyId="alias/orders", Plaintext=b"a")
+    blob = me.client("kms").encrypt(KeyId="alias/orders", Plaintext=b"a")["CiphertextBlob"]
+    client(me, "kms", user="erin").decrypt(CiphertextBlob=blob)
     findings = [row["Finding"] for row in me.json(f"access dave --unused {since}")["Findings"]]
     assert "only partly used, and not by user/dave" in findings
 

@@ -209,7 +209,8 @@ def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> Non
     work()
     left = {(held["Name"], held["Level"]) for held in me.json("user list")[0]["Permissions"]}
     assert left == {
-        ("alias/files", "encrypt-only"),
+        # Whoever encrypts may have to decrypt later.
+        ("alias/files", "use"),
         # Secrets depend on this key.
         ("alias/orders", "use"),
         ("shop/db", "read"),

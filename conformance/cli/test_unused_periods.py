@@ -116,12 +116,12 @@ def test_a_new_secret_keeps_a_prefix_unless_that_has_long_been_unused(me: Workst
     assert all(reason.startswith("a secret in it was created") for reason in withheld.values())
 
 
-@pytest.mark.parametrize("left", [[], ["encrypt-only"]])
+@pytest.mark.parametrize("left", [[], ["decrypt-only"]])
 def test_advice_spares_the_key_to_which_an_alias_moves_before_it_runs(me: Workstation, left: list[str]) -> None:
     run(me, "user add app", "key create --alias orders", "allow app --key orders")
     since = start_period()
     if left:
-        me.run("encrypt - --key orders", b"a", **settings(me))
+        me.run("decrypt -", me.run("encrypt - --key orders", b"a"), **settings(me))
     [command] = re.findall("^strongroom (.*)$", me.run(f"access --unused {since}").decode(), re.MULTILINE)
     key = me.client("kms").create_key()["KeyMetadata"]
     me.run(f"allow app --key {key['KeyId']}")
@@ -147,7 +147,7 @@ def test_a_key_on_which_stored_data_depends_gets_no_advice(me: Workstation) -> N
     iam.put_user_policy(UserName="app", PolicyName="written", PolicyDocument=written)
     since = start_period()
     # The advice must not narrow this permission either.
-    me.run("encrypt - --key secret", b"a", **settings(me))
+    me.run("decrypt -", me.run("encrypt - --key secret", b"a"), **settings(me))
     assert len(review(me, since)[0]) == 7
 
     secrets.update_secret(SecretId="db", KmsKeyId=keys["secret"])

@@ -47,6 +47,8 @@ const PREFIX_ACTIONS: [&str; 4] = [
     "ssm:PutParameter",
     "kms:Encrypt",
 ];
+const ONLY_ENCRYPTED: &str =
+    "used only to encrypt, but its holder may have to decrypt later, as in a restore";
 
 pub(super) struct Entry {
     /// A name such as `group/shop`.
@@ -289,6 +291,10 @@ impl Entry {
             let commands = vec![self.command(call, (right, held), &needed)];
             if needed.is_empty() {
                 return Ok(Verdict::Unused(row("not used", commands)));
+            }
+            let only_encrypts = |right: &Right| right.level == PermissionLevel::EncryptOnly;
+            if !only_encrypts(right) && needed.iter().any(|(part, _)| only_encrypts(part)) {
+                return Ok(Verdict::Undetermined(row(ONLY_ENCRYPTED, Vec::new())));
             }
             if !is_narrowest {
                 // An administrator's replacement would neither end nor leave with the owner.
