@@ -170,9 +170,14 @@ class World:
         received = self.receive(len(self.site.events()) - self.site.seen if has_moved else expected)
         messages = [message for message in received if MARKER not in message["Subject"]]
         verdicts = [message for message in messages if "The change " in message["Subject"]]
+        confirmations = [message for message in verdicts if "PutSecretValue" in message["Operations"]]
+        for message in confirmations:
+            text = message["Subject"]
+            assert opened_in(text) <= opened and lost_in(text) <= lost and "could not" not in text, text
+            verdicts.remove(message)
         text = "".join(message["Subject"] for message in verdicts)
         assert opened_in(text) == opened and "could not" not in text, text
-        assert lost_in(text) <= lost if "; and more" in text else lost_in(text) == lost, text
+        assert lost_in(text) < lost if "; and more" in text else lost_in(text) == lost, text
         return verdicts[0] if verdicts else None
 
     def key_named(self, name: str) -> str:
@@ -359,6 +364,39 @@ def test_the_replicas_of_a_secret_are_judged_with_it(world: World) -> None:
     site.causes("reachable", f"opens {SECRET} in {REGION} to {OUTSIDER}.", lambda: None)
 
 
+@pytest.mark.parametrize("place", ["primary", "replica"])
+def test_a_write_that_prunes_a_version_moves_a_secret_to_another_key(world: World, place: str) -> None:
+    site, secrets = world.site, world.secrets
+    config = Config(region_name=REGION if place == "replica" else secrets.meta.region_name)
+    kms = client(site.server.endpoint, "kms", site.server.nodes.root, config)
+    known, other = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
+    reader = client(site.server.endpoint, "secretsmanager", new_user(site, "shop"), config)
+    rights = policy(allow(READ), allow(DECRYPT, Resource=known))
+    world.iam.put_user_policy(UserName="shop", PolicyName="work", PolicyDocument=rights)
+    kms.create_alias(AliasName="alias/web", TargetKeyId=known)
+    key = {"KmsKeyId": "alias/web"}
+    secrets.create_secret(
+        Name="web",
+        SecretString=VALUE,
+        Tags=[{"Key": "strongroom:max-versions", "Value": "1"}],
+        **({"AddReplicaRegions": [{"Region": REGION, **key}]} if place == "replica" else key),
+    )
+    secrets.put_secret_value(SecretId="web", SecretString=VALUE)
+    reader.get_secret_value(SecretId="web")
+    site.causes("unusable", "alias/web was deleted", lambda: kms.delete_alias(AliasName="alias/web"))
+    kms.create_alias(AliasName="alias/web", TargetKeyId=other)
+
+    def write() -> None:
+        # The later writes can prune the first one's value before the verdict.
+        for _ in range(3):
+            secrets.put_secret_value(SecretId="web", SecretString=VALUE)
+
+    message = site.causes("unusable", f"user/shop can no longer call {READ} on the secret web", write)
+    assert "could not" not in message["Subject"]
+    with pytest.raises(ClientError, match="AccessDenied"):
+        reader.get_secret_value(SecretId="web")
+
+
 def test_changes_that_take_access_without_a_new_policy(world: World) -> None:
     site, kms, secrets, iam = world.site, world.kms, world.secrets, world.iam
     former, current = world.keys.values()
@@ -377,7 +415,7 @@ def test_changes_that_take_access_without_a_new_policy(world: World) -> None:
     site.causes("unusable", "alias/web was deleted", lambda: kms.delete_alias(AliasName="alias/web"))
     kms.create_alias(AliasName="alias/web", TargetKeyId=former)
     second = secrets.put_secret_value(SecretId="web", SecretString=VALUE)["VersionId"]
-    site.causes("unusable", loss, lambda: None)
+    assert "new key" in site.causes("unusable", loss, lambda: None)["NextStep"]
     move = partial(secrets.update_secret_version_stage, SecretId="web", VersionStage="AWSCURRENT")
     move(MoveToVersionId=first, RemoveFromVersionId=second)
     site.causes("unusable", loss, lambda: move(MoveToVersionId=second, RemoveFromVersionId=first), read)

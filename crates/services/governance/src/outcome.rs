@@ -37,7 +37,7 @@ use openings::Openings;
 use touched::Touched;
 
 pub(crate) const JOB: &str = "the judgement of changes of access";
-/// Marks the audit record of a RemoveUserFromGroup that is a step of removing the group or the user.
+/// Marks the audit record of a RemoveUserFromGroup that is a step of removing the group.
 /// Whoever removes a group does not name its members.
 pub(crate) const PART_OF_REMOVAL: &str = "partOfRemoval";
 
@@ -60,6 +60,8 @@ const LIMITS: Limits = Limits {
 const OPENING_QUESTION: &str = "Whether the change opens a key, secret or parameter to an outsider";
 const LOSS_QUESTION: &str = "Whether the change takes access from a recent caller";
 const AFTER_REMOVAL: &str = "the group is being removed; if its member still needs the access, see `strongroom allow --help`";
+const AFTER_KEY_MOVE: &str =
+    "let the secret's readers decrypt with its new key; see `strongroom allow --help`";
 
 #[derive(Default)]
 pub(crate) struct Judge;
@@ -151,6 +153,11 @@ async fn judge(
     record: &Record,
     limits: Limits,
 ) -> Result<Verdict, Failure> {
+    // A grant is retired by its issuer or by one whom it names, when its work is done. That opens
+    // nothing, and the loss is intended.
+    if record.operation == "RetireGrant" {
+        return Ok(no_findings(change));
+    }
     let Some(rows) = change.rows() else {
         return Ok(unchecked(change, "its records are too large or unreadable"));
     };
@@ -166,11 +173,7 @@ async fn judge(
     let (mut openings, mut losses) = (Openings::default(), Losses::default());
     let opened = openings.find(&mut comparison).await;
     comparison.budget = Budget::new(limits.decisions);
-    let lost = match record.operation.as_str() {
-        // A grant is retired by its issuer or by one whom it names, when its work is done.
-        "RetireGrant" => Ok(()),
-        _ => losses.find(&mut comparison, core, record.time).await,
-    };
+    let lost = losses.find(&mut comparison, core, record.time).await;
     let mut resources = openings.resources();
     resources.extend(losses.resources());
     // The others stand for future names, or belong to another account.
@@ -181,9 +184,13 @@ async fn judge(
         verdict.undo = None;
         verdict.next_step = Some(AFTER_REMOVAL.to_owned());
     }
+    let loss = losses.sentence(&after);
+    if touched.has_other_versions && loss.is_some() && verdict.undo.is_none() {
+        verdict.next_step = verdict.next_step.or(Some(AFTER_KEY_MOVE.to_owned()));
+    }
     Ok(Verdict {
         opening: sentences(openings.sentence(&after), OPENING_QUESTION, opened),
-        loss: sentences(losses.sentence(&after), LOSS_QUESTION, lost),
+        loss: sentences(loss, LOSS_QUESTION, lost),
         resources: resources.into_iter().take(RESOURCES_MAX).collect(),
         ..verdict
     })

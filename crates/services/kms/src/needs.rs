@@ -25,6 +25,7 @@ pub(crate) const NEEDS: Needs = Needs {
         AccessTable {
             table: Table::Keys,
             affects_access,
+            evidence: None,
         },
         AccessTable::whole(Table::Policies),
     ],

@@ -1,14 +1,18 @@
 //! Tells the writes of a secret that can change who may use it from the ordinary ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use strongroom_core::failure::Failure;
-use strongroom_core::harm::tables::Write;
-use strongroom_core::storage::repository::Repository;
+use strongroom_core::failure::{Failure, Unreadable, skip_damage};
+use strongroom_core::harm::tables::{Copies, Write};
+use strongroom_core::storage::records::Record;
+use strongroom_core::storage::repository::{Changes, Repository};
 
-use crate::queries::{stored_value, value_store_name};
+use crate::queries::{stored_value, value_ids, value_store_name};
 use crate::records::secrets::{SecretRecord, SecretValueRecord, ValueId};
 use crate::secret::{CURRENT, PENDING, PREVIOUS};
+
+/// The most deleted values of which a pending change keeps the keys.
+const DELETED_COPIES_MAX: usize = 16;
 
 /// A new secret matters only if it has a policy, as a replica can.
 pub(crate) fn affects_access(write: &Write<'_>) -> Result<bool, Failure> {
@@ -16,42 +20,102 @@ pub(crate) fn affects_access(write: &Write<'_>) -> Result<bool, Failure> {
         [Some(old), Some(new)] => (old, new),
         [_, new] => return Ok(new.is_some_and(|new| new.policy.is_some())),
     };
-    if deciding_fields(&old) != deciding_fields(&new) {
-        return Ok(true);
-    }
-    let keys = |id: ValueId| {
-        let value = match write.changes.written_to(&value_store_name(id)) {
-            Some(value) => Some(value),
-            None => stored_value(write.records, id)?,
-        };
-        Ok::<_, Failure>(value.map(key_arns))
-    };
-    for label in custom_labels(&new).chain([CURRENT]) {
-        if let (Some(former), Some(present)) = (value_of(&old, label), value_of(&new, label))
+    Ok(deciding_fields(&old) != deciding_fields(&new)
+        || moves_key(write.records, write.changes, &old, &new)?)
+}
+
+/// Returns whether `changes`, which replace `old` by `new`, put the current version or a custom label
+/// under other keys.
+pub(crate) fn moves_key(
+    records: &Repository,
+    changes: &Changes,
+    old: &SecretRecord,
+    new: &SecretRecord,
+) -> Result<bool, Failure> {
+    for label in custom_labels(new).chain([CURRENT]) {
+        if let (Some(former), Some(present)) = (value_of(old, label), value_of(new, label))
             && former != present
-            && keys(former)? != keys(present)?
         {
-            return Ok(true);
+            let keys = |id| Ok::<_, Failure>(value_in(records, changes, id)?.map(key_arns));
+            if keys(former)?.ok_or(Unreadable)? != keys(present)?.ok_or(Unreadable)? {
+                return Ok(true);
+            }
         }
     }
     Ok(false)
 }
 
-/// Returns the ARNs of the keys of the version that each custom label names. A label whose value
-/// has been deleted since `secret` was read is missing.
+/// Copies the names of the keys of the values that have a label before or after `write`, and of those
+/// that it deletes. A value that is left out makes a judgement that needs it incomplete.
+pub(crate) fn keys_of_values(write: &Write<'_>) -> Result<Copies, Failure> {
+    let [old, Some(new)] = write.sides::<SecretRecord>()? else {
+        return Ok(Vec::new());
+    };
+    let deleted = &value_ids(old.as_ref()) - &value_ids(Some(&new));
+    let mut ids = BTreeSet::from_iter(deleted.into_iter().take(DELETED_COPIES_MAX));
+    for secret in old.iter().chain([&new]) {
+        let labels = custom_labels(secret).chain([CURRENT]);
+        ids.extend(labels.filter_map(|label| value_of(secret, label)));
+    }
+    let mut copies = Vec::new();
+    for id in ids {
+        if let Some(mut value) = skip_damage(value_in(write.records, write.changes, id))?.flatten()
+        {
+            value.ciphertext.clear();
+            for key in &mut value.keys {
+                key.ciphertext.clear();
+            }
+            copies.push((value_store_name(id), value.to_bytes()));
+        }
+    }
+    Ok(copies)
+}
+
+/// Returns the ARNs of the keys of the current version, if it has a value. Fails if that value has
+/// been deleted since `secret` was read.
+pub fn current_keys(
+    records: &Repository,
+    secret: &SecretRecord,
+) -> Result<Option<Vec<String>>, Failure> {
+    keys_of(records, secret, CURRENT)
+}
+
+/// As [`current_keys`], for each custom label.
 pub fn labelled_keys(
     records: &Repository,
     secret: &SecretRecord,
 ) -> Result<BTreeMap<String, Vec<String>>, Failure> {
     let mut all = BTreeMap::new();
     for label in custom_labels(secret) {
-        if let Some(id) = value_of(secret, label)
-            && let Some(value) = stored_value(records, id)?
-        {
-            all.insert(label.to_owned(), key_arns(value));
+        if let Some(keys) = keys_of(records, secret, label)? {
+            all.insert(label.to_owned(), keys);
         }
     }
     Ok(all)
+}
+
+fn keys_of(
+    records: &Repository,
+    secret: &SecretRecord,
+    label: &str,
+) -> Result<Option<Vec<String>>, Failure> {
+    let Some(id) = value_of(secret, label) else {
+        return Ok(None);
+    };
+    let value = stored_value(records, id)?.ok_or(Unreadable)?;
+    Ok(Some(key_arns(value)))
+}
+
+/// Returns a value that is stored, or that `changes` are about to store.
+fn value_in(
+    records: &Repository,
+    changes: &Changes,
+    id: ValueId,
+) -> Result<Option<SecretValueRecord>, Failure> {
+    match changes.written_to(&value_store_name(id)) {
+        Some(value) => Ok(Some(value)),
+        None => stored_value(records, id),
+    }
 }
 
 fn deciding_fields(secret: &SecretRecord) -> impl PartialEq {

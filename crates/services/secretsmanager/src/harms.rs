@@ -155,8 +155,13 @@ fn former_tags(subject: &Subject<'_>) -> Option<Description> {
 }
 
 fn former_key(subject: &Subject<'_>) -> Option<Description> {
-    subject.value("kmsKeyId")?;
     let secret = former(subject)?;
+    let mut written = subject.changes?.all_written::<SecretRecord>(Table::Secrets);
+    let new = written.find(|new| new.arn() == secret.arn)?;
+    // The same alias can name another key than it did, and setting it again restores nothing.
+    if new.kms_key_id == secret.record.kms_key_id {
+        return None;
+    }
     // An empty name selects the AWS managed key.
     let key = secret.record.kms_key_id.as_deref().unwrap_or_default();
     let options = [("secret-id", secret.arn.as_str()), ("kms-key-id", key)];

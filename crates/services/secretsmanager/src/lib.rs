@@ -62,7 +62,7 @@ mod versions;
 mod views;
 mod writing;
 
-pub use access_changes::labelled_keys;
+pub use access_changes::{current_keys, labelled_keys};
 pub use listing::names_with_prefix;
 pub use replication::as_synchronized;
 pub use retention::{keeps_versions, writes_left};

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use strongroom_core::access::needs::{KeyNeed, Needs, Relation, Relative, Unrecorded, key_named};
 use strongroom_core::failure::Failure;
-use strongroom_core::harm::tables::AccessTable;
+use strongroom_core::harm::tables::{AccessTable, Evidence};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName};
 use strongroom_store::Table;
 
-use crate::access_changes::affects_access;
+use crate::access_changes::{affects_access, keys_of_values};
 use crate::dependents::{LIST_VERSIONS, version_keys};
 use crate::repository::SecretRecords;
 use crate::secret::Secret;
@@ -38,6 +38,10 @@ pub(crate) const NEEDS: Needs = Needs {
     tables: &[AccessTable {
         table: Table::Secrets,
         affects_access,
+        evidence: Some(Evidence {
+            table: Table::SecretValues,
+            copies: keys_of_values,
+        }),
     }],
     lists_policies: Some("secretsmanager:ListSecrets"),
     reads: &["secretsmanager:GetResourcePolicy", LIST_VERSIONS],

@@ -274,7 +274,7 @@ fn discard_values(changes: Changes, mut values: Vec<ValueId>, limit: usize) -> C
     changes.put(row, Expect::Absent, &DiscardedValuesRecord { values })
 }
 
-fn value_ids(record: Option<&SecretRecord>) -> BTreeSet<ValueId> {
+pub(crate) fn value_ids(record: Option<&SecretRecord>) -> BTreeSet<ValueId> {
     let versions = record.iter().flat_map(|record| &record.versions);
     versions.filter_map(|version| version.value).collect()
 }

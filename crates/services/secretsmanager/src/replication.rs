@@ -7,8 +7,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use strongroom_audit::Resource;
 use strongroom_aws::text::secretsmanager as text;
 use strongroom_core::access::authorize::require_on_secret;
+use strongroom_core::audit::server_events;
 use strongroom_core::call::Call;
 use strongroom_core::dependents::succession::Succession;
 use strongroom_core::failure::{Cause, Failure, skip_damage};
@@ -18,7 +20,9 @@ use strongroom_core::storage::records::{Record, Stored};
 use strongroom_core::storage::repository::{Changes, ROW_BYTES, Repository};
 use strongroom_core::storage::secrets::SecretName;
 use strongroom_core::unsealed::Core;
+use strongroom_store::Table;
 
+use super::access_changes::moves_key;
 use super::change::RECORD_BYTES_MAX;
 use super::draft::Draft;
 use super::encryption::{KeyError, Keyring, is_default};
@@ -34,6 +38,8 @@ use super::versions::{NO_VALUE, ROTATED};
 
 /// The permission that adding a replica requires besides its own.
 pub(super) const READ_ACTION: &str = "secretsmanager:GetSecretValue";
+/// The operation in the audit record of a replica's move to another key.
+const KEY_MOVE_EVENT: &str = "SynchronizeReplicaSecret";
 /// The maximum number of values that one commit copies.
 const COPIED_VALUES_MAX: usize = 4;
 /// The maximum number of versions without a label that one call copies. Their data keys must fit in
@@ -330,6 +336,7 @@ pub(super) async fn synchronize(core: &Core, name: &SecretName) -> Result<(), Fa
             break;
         };
         let changes = advance(core, &primary, replica)?;
+        let changes = report_key_move(core, changes).await?;
         let changes = core
             .records
             .change_secret(changes, Some(&primary), Some(&record))?;
@@ -341,6 +348,30 @@ pub(super) async fn synchronize(core: &Core, name: &SecretName) -> Result<(), Fa
         }
     }
     Ok(())
+}
+
+/// Audits the `changes` of a replica and has them judged, if they move it to another key. The call
+/// on the primary does not show that.
+async fn report_key_move(core: &Core, changes: Changes) -> Result<Changes, Failure> {
+    let Some(new) = changes.first_written::<SecretRecord>(Table::Secrets) else {
+        return Ok(changes);
+    };
+    let old = core.records.secret(&new.full_name())?;
+    // A damaged value must not block a change that ends access.
+    if !old.is_some_and(|old| moves_key(&core.records, &changes, &old.record, &new).unwrap_or(true))
+    {
+        return Ok(changes);
+    }
+    let (env, region) = (&core.env, new.region.clone());
+    let mut event =
+        server_events::event(env, "secretsmanager", KEY_MOVE_EVENT, &new.account, region);
+    event.resources.push(Resource::new(new.arn()));
+    let audit = server_events::encoded(&event)?;
+    let changes = changes.put_outbox(&event.event_id, &audit);
+    Ok(match &core.settings.audit_watcher {
+        Some(watcher) => watcher.stage(core, &audit, None, changes).await,
+        None => changes,
+    })
 }
 
 /// Returns those of `versions` that `replica` neither has nor is about to get.

@@ -31,6 +31,7 @@ pub(crate) const NEEDS: Needs = Needs {
     tables: &[AccessTable {
         table: PARAMETERS,
         affects_access,
+        evidence: None,
     }],
     reads: &[LIST_TAGS],
     fixed_keys: &[

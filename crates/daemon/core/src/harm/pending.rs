@@ -109,7 +109,6 @@ impl PendingChange {
         let audit = audit.encode().inspect_err(|error| {
             tracing::error!(%error, "an audit record cannot be stored, so its change is not judged");
         });
-        let transition = core.records.transition(subject.changes?, &tables(core));
         let mut change = Self {
             id: record.event_id.clone(),
             order: next_order(core),
@@ -117,7 +116,7 @@ impl PendingChange {
             audit: audit.ok()?.into(),
             undo,
             next_step,
-            transition: transition.ok(),
+            transition: transition(core, subject.changes?).ok(),
             sentence: (!sentence.is_empty()).then_some(sentence),
         };
         if change.to_bytes().len() > RECORD_BYTES_MAX {
@@ -147,6 +146,8 @@ impl Replay {
     pub async fn open(core: &Core, bytes_max: usize) -> Result<(Self, Backlog), Failure> {
         let mut tables = tables(core);
         tables.push(PENDING_CHANGES);
+        let evidence = super::tables::all(core).filter_map(|declared| declared.evidence);
+        tables.extend(evidence.map(|evidence| evidence.table));
         let snapshots = core.records.snapshots(&tables).await;
         let [before, after] = snapshots.map(|(records, snapshot)| Past {
             core: core.reading(records),
@@ -213,6 +214,15 @@ impl Past {
             None => Ok(()),
         }
     }
+}
+
+fn transition(core: &Core, changes: &Changes) -> Result<Transition, Failure> {
+    let mut transition = core.records.transition(changes, &tables(core))?;
+    for (name, record) in super::tables::evidence(core, changes)? {
+        let row = RowChange::new(&name, Some(record.clone()), Some(record.as_slice()));
+        transition.rows.push(row);
+    }
+    Ok(transition)
 }
 
 /// Returns the tables whose rows decide access.

@@ -24,7 +24,20 @@ pub struct AccessTable {
     /// Returns false for a write that cannot affect access. It must destructure its record without
     /// `..`, so that a new field does not compile until it is classified.
     pub affects_access: fn(&Write<'_>) -> Result<bool, Failure>,
+    pub evidence: Option<Evidence>,
 }
+
+/// Rows of another table that the judgement of a write needs. They never change, but the write or a
+/// later one can delete them, so a copy is stored with the pending change.
+#[derive(Clone, Copy)]
+pub struct Evidence {
+    pub table: Table,
+    /// Returns the copies. They must hold no secret, not even an encrypted one.
+    pub copies: fn(&Write<'_>) -> Result<Copies, Failure>,
+}
+
+/// Encoded records, each with the name of its row.
+pub type Copies = Vec<(Name, Vec<u8>)>;
 
 /// One row of a commit that is about to be made.
 pub struct Write<'w> {
@@ -42,6 +55,7 @@ impl AccessTable {
         Self {
             table,
             affects_access: |_| Ok(true),
+            evidence: None,
         }
     }
 }
@@ -57,15 +71,34 @@ impl Write<'_> {
 
 /// Returns whether `changes` must be judged. That includes a write that cannot be classified.
 pub fn affect_access(core: &Core, changes: &Changes) -> bool {
-    changes.writes().any(|(name, _, new)| {
+    declared_writes(core, changes)
+        .any(|(declared, write)| (declared.affects_access)(&write).unwrap_or(true))
+}
+
+/// Returns the [`Evidence`] for all of `changes`.
+pub(super) fn evidence(core: &Core, changes: &Changes) -> Result<Copies, Failure> {
+    let mut all = Vec::new();
+    for (declared, write) in declared_writes(core, changes) {
+        if let Some(evidence) = declared.evidence {
+            all.extend((evidence.copies)(&write)?);
+        }
+    }
+    Ok(all)
+}
+
+fn declared_writes<'w>(
+    core: &'w Core,
+    changes: &'w Changes,
+) -> impl Iterator<Item = (&'static AccessTable, Write<'w>)> {
+    changes.writes().filter_map(move |(name, _, new)| {
         let write = Write {
             records: &core.records,
             changes,
             name,
             new,
         };
-        let declared = all(core).find(|declared| declared.table == name.table());
-        declared.is_some_and(|declared| (declared.affects_access)(&write).unwrap_or(true))
+        let declared = all(core).find(|declared| declared.table == name.table())?;
+        Some((declared, write))
     })
 }
 

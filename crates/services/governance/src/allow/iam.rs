@@ -55,6 +55,8 @@ pub(super) struct Iam<'i> {
     pub owned: Option<Vec<String>>,
     /// See [`Call::precondition`].
     pub precondition: Option<&'i Precondition<'i>>,
+    /// Whether its calls are the steps of removing a group.
+    pub is_removing_group: bool,
 }
 
 impl<'i> Iam<'i> {
@@ -85,6 +87,7 @@ impl<'i> Iam<'i> {
             home,
             owned: None,
             precondition: None,
+            is_removing_group: false,
         })
     }
 
@@ -187,7 +190,7 @@ impl<'i> Iam<'i> {
         );
         (inner.is_dry_run, inner.delegation) = (is_dry_run, delegation);
         inner.precondition = self.precondition;
-        if (self.call.op.name, row.op.name) == ("RemovePrincipal", "RemoveUserFromGroup") {
+        if self.is_removing_group && row.op.name == "RemoveUserFromGroup" {
             inner.note_additional(PART_OF_REMOVAL, Value::Bool(true));
         }
         let result = Box::pin(request::answer(&inner, row.run)).await;

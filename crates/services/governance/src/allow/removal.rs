@@ -63,12 +63,13 @@ impl Operation for RemovePrincipal {
 
     async fn run(request: Authorized<'_, Self>) -> Result<RemovePrincipalResponse, Failure> {
         let (call, input) = (request.call(), request.input());
-        let iam = Iam::new(call)?;
+        let mut iam = Iam::new(call)?;
         let _guard = iam.lock().await;
         if is_on(input.is_single_sign_on) {
             return remove_person(&iam, input).await;
         }
         let holder = Holder::find(&iam, HolderType::ALL, input.principal.as_str()).await?;
+        iam.is_removing_group = holder.kind() == HolderType::Group;
         holder.require(&iam, "iam:Delete{}")?;
         holder.note_permissions(call);
         let entity = holder.entity();

@@ -7,7 +7,7 @@ use strongroom_aws::json::Json;
 use strongroom_base::UnixMillis;
 use strongroom_base::id::{AccountId, Region};
 use strongroom_core::call::Call;
-use strongroom_core::failure::{Cause, Failure, skip_damage};
+use strongroom_core::failure::{Cause, Failure};
 use strongroom_core::harm::reach::{Account, Budget, Unchecked};
 use strongroom_core::identity::{Caller, Identity};
 use strongroom_core::operation::Input;
@@ -294,8 +294,12 @@ impl<'c> Comparison<'c> {
             Resource::Secret(_) => READ_SECRET,
             _ => READ_PARAMETER,
         };
-        let need = skip_damage(self.after.need(resource, action))?.flatten();
-        Ok(need.is_some_and(|need| version_under(&need, key).is_some_and(|index| index > 0)))
+        let current = key_need(&mut self.after, resource, action, false)?;
+        if current.is_some_and(|need| version_under(&need, key).is_some()) {
+            return Ok(false);
+        }
+        let need = self.after.need(resource, action)?;
+        Ok(need.is_some_and(|need| version_under(&need, key).is_some()))
     }
 
     /// Compares the reads of an earlier version of a resource, which is encrypted under `key`.

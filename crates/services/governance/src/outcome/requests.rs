@@ -1,8 +1,9 @@
 //! Evaluates one kind of request on one side of a change, with the call of KMS that it needs.
 
 use strongroom_core::access::needs::KeyNeed;
-use strongroom_core::failure::{Failure, skip_damage};
+use strongroom_core::failure::Failure;
 use strongroom_policy::OpenConditions;
+use strongroom_service_secretsmanager::current_keys;
 
 use crate::access::evaluator::Evaluator;
 use crate::access::level::Level;
@@ -93,13 +94,13 @@ impl Request<'_> {
             Scope::CurrentVersion => key_need(evaluator, resource, self.action, false)?,
             Scope::NextVersion => key_need(evaluator, resource, self.action, true)?,
             Scope::VersionUnder(key) => {
-                let need = skip_damage(evaluator.need(resource, self.action))?.flatten();
+                let need = evaluator.need(resource, self.action)?;
                 need.map(|need| {
                     of_version(&need, version_under(&need, key).unwrap_or(0), need.action)
                 })
             }
             Scope::Label(keys, _) => {
-                let need = skip_damage(evaluator.need(resource, self.action))?.flatten();
+                let need = key_need(evaluator, resource, self.action, false)?;
                 need.filter(|need| need.action == DECRYPT)
                     .map(|need| KeyNeed {
                         versions: vec![keys.to_vec()],
@@ -144,13 +145,23 @@ pub(super) fn key_need(
     action: &'static str,
     is_for_next: bool,
 ) -> Result<Option<KeyNeed>, Failure> {
-    // A snapshot lacks the values of a secret that have been deleted since. The key of the next
-    // version then stands in for theirs.
-    if !is_for_next && let Some(need) = skip_damage(evaluator.need(resource, action))? {
-        return Ok(need.map(|need| of_version(&need, 0, need.action)));
+    if is_for_next {
+        let need = evaluator.need(resource, WRITE_SECRET)?;
+        return Ok(need.map(|need| of_version(&need, 0, DECRYPT)));
     }
-    let need = evaluator.need(resource, WRITE_SECRET)?;
-    Ok(need.map(|need| of_version(&need, 0, DECRYPT)))
+    // The need of a read names every version, and earlier ones may have been deleted since. A write
+    // has the same encryption context.
+    if let (Resource::Secret(secret), READ_SECRET) = (resource, action)
+        && let Some(keys) = current_keys(&evaluator.call.core.records, &secret.record)?
+    {
+        let need = evaluator.need(resource, WRITE_SECRET)?;
+        return Ok(need.map(|need| KeyNeed {
+            versions: vec![keys],
+            ..of_version(&need, 0, DECRYPT)
+        }));
+    }
+    let need = evaluator.need(resource, action)?;
+    Ok(need.map(|need| of_version(&need, 0, need.action)))
 }
 
 /// Returns the place in `need` of the first version that has `key`.

@@ -26,7 +26,7 @@ const KEY_TABLES: [Table; 4] = [
     Table::Policies,
 ];
 /// The other tables whose rows [`Touched`] understands.
-const OTHER_TABLES: [Table; 9] = [
+const OTHER_TABLES: [Table; 10] = [
     Table::Accounts,
     Table::Aliases,
     Table::Entities,
@@ -34,6 +34,7 @@ const OTHER_TABLES: [Table; 9] = [
     Table::ManagedPolicies,
     Table::Roles,
     Table::Secrets,
+    Table::SecretValues,
     Table::Users,
     PARAMETERS,
 ];
@@ -46,6 +47,8 @@ pub(super) struct Touched {
     pub resources: BTreeSet<String>,
     /// The name of an alias that now names another key.
     pub moved_alias: Option<String>,
+    /// Whether the versions or labels of a secret have changed.
+    pub has_other_versions: bool,
     /// The grantee of a new grant.
     pub grantee: Option<GrantParty>,
     pub roles: Vec<EntityName>,
@@ -112,6 +115,9 @@ impl Touched {
         }
         if let [old, Some(new)] = read::<SecretRecord>(row, Table::Secrets)? {
             self.resources.insert(new.arn());
+            self.has_other_versions |= old
+                .as_ref()
+                .is_some_and(|old| old.versions != new.versions || old.labels != new.labels);
             // The replicas in the same account follow in a later commit.
             if old.is_some_and(|old| old.policy != new.policy || old.tags != new.tags) {
                 let replicas = new.replicas.into_iter().map(|replica| replica.arn);

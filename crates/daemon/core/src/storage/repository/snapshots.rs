@@ -115,14 +115,7 @@ impl Repository {
                 continue;
             }
             let former = self.store.get(name)?.map(|row| row.bytes);
-            let new = new.map(|new| Edit::between(former.as_deref().unwrap_or_default(), new));
-            let components = name.components().iter().cloned();
-            rows.push(RowChange {
-                table: name.table().number(),
-                components: components.map(ByteVec::from).collect(),
-                former: former.map(ByteVec::from),
-                new,
-            });
+            rows.push(RowChange::new(name, former, new));
         }
         let note = replication::note(&changes.touched).into();
         Ok(Transition { rows, note })
@@ -211,6 +204,17 @@ impl Layer for Snapshot {
 }
 
 impl RowChange {
+    pub(crate) fn new(name: &Name, former: Option<Vec<u8>>, new: Option<&[u8]>) -> Self {
+        let new = new.map(|new| Edit::between(former.as_deref().unwrap_or_default(), new));
+        let components = name.components().iter().cloned();
+        Self {
+            table: name.table().number(),
+            components: components.map(ByteVec::from).collect(),
+            former: former.map(ByteVec::from),
+            new,
+        }
+    }
+
     pub fn is_in(&self, table: Table) -> bool {
         self.table == table.number()
     }
