@@ -207,7 +207,6 @@ def test_certbot_obtains_addresses_and_single_labels(acme: Shell) -> None:
     assert "will expire" in acme.run(f"! openssl x509 -in {leaf} -noout -checkend {12 * 3600 + 1}")
 
 
-@pytest.mark.long
 def test_lego(acme: Shell, tls_server: Deployment) -> None:
     issue, chain = block(ACME_GUIDE, "lego --server"), ".lego/certificates/web.example.internal.crt"
     acme.run(issue)
@@ -231,7 +230,6 @@ def test_dehydrated(acme: Shell, tls_server: Deployment) -> None:
     assert first != second and revoked(acme, tls_server) == {second}
 
 
-@pytest.mark.long
 def test_caddy(acme: Shell, tls_server: Deployment) -> None:
     [port], [site] = free_ports(1), blocks(ACME_GUIDE, "caddyfile")
     (acme.folder / "Caddyfile").write_text(CADDY_OPTIONS % port + site)
