@@ -699,7 +699,9 @@ def test_unused_credits_a_listing_to_its_member_and_prefix_alone(me: Workstation
     of_dave = findings("dave")
     assert of_dave["secret shop/* (read)"].startswith("used only to list its names;")
     assert of_dave["parameter /shop/* (read)"] == "not used"
-    assert of_dave["statement 1 of written"].startswith("not used")
+    withheld = me.json(f"access dave --unused {since}")["Undetermined"]
+    [written] = (row for row in withheld if row["Permission"] == "statement 1 of written")
+    assert not written.get("Used")
     assert "and not by user/erin" in findings("erin")["secret shop/* (read)"]
 
 
@@ -796,7 +798,8 @@ def test_unused_lists_a_partly_used_permission_that_ends_without_a_lasting_repla
 @pytest.mark.long
 def test_unused_lists_a_written_statement_that_no_command_can_narrow(me: Workstation, actions: list[str]) -> None:
     me.run("secret put shop/db", b"a")
-    give(me, allow(*actions))
+    # A statement that may allow the use of any key gets no advice.
+    give(me, allow(*actions, Resource="arn:aws:secretsmanager:*:*:secret:*" if actions == ["*"] else "*"))
     since = start_period()
     client(me, "secretsmanager").describe_secret(SecretId="shop/db")
     if actions == ["*"]:

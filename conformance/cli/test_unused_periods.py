@@ -71,7 +71,8 @@ def test_a_permission_that_only_became_usable_in_the_period_gets_no_advice(me: W
     trust = policy({"Effect": "Allow", "Principal": {"AWS": me.account}, "Action": "sts:AssumeRole"})
     key = kms.create_key()["KeyMetadata"]["KeyId"]
     iam.create_role(RoleName="batch", AssumeRolePolicyDocument=trust)
-    managed = iam.create_policy(PolicyName="managed", PolicyDocument=policy(allow("kms:Sign")))["Policy"]["Arn"]
+    reads = policy(allow("secretsmanager:GetSecretValue"))
+    managed = iam.create_policy(PolicyName="managed", PolicyDocument=reads)["Policy"]["Arn"]
     run(me, "user add app", "group add team", "key create --alias orders")
     run(me, f"allow app --key {key} --secret later --parameter /later --future")
     run(me, "allow team --secret team --future", "allow batch --secret batch --future")
@@ -87,7 +88,7 @@ def test_a_permission_that_only_became_usable_in_the_period_gets_no_advice(me: W
     iam.delete_user_permissions_boundary(UserName="bounded")
     iam.update_assume_role_policy(RoleName="batch", PolicyDocument=trust)
     iam.attach_user_policy(UserName="app", PolicyArn=managed)
-    iam.put_user_policy(UserName="app", PolicyName="inline", PolicyDocument=policy(allow("kms:Verify")))
+    iam.put_user_policy(UserName="app", PolicyName="inline", PolicyDocument=reads)
     advised, withheld = review(me, since)
     assert advised == set()
     for permission, reason in {
@@ -145,6 +146,12 @@ def test_a_key_on_which_stored_data_depends_gets_no_advice(me: Workstation) -> N
     run(me, "allow app --key secret --administer")
     written = policy(allow("kms:Decrypt") | {"Resource": keys["written"]})
     iam.put_user_policy(UserName="app", PolicyName="written", PolicyDocument=written)
+    place, _, key_id = keys["secret"].partition(":key/")
+    patterns = [f"arn:aws:kms:*:*:key/{key_id}", f"{place}:key/*", f"{place}:alias/secret", "*"]
+    inexact = [allow("kms:Decrypt", Resource=pattern) for pattern in patterns]
+    inexact.append({"Effect": "Allow", "NotAction": "iam:*", "NotResource": keys["granted"]})
+    run(me, "user add wide")
+    iam.put_user_policy(UserName="wide", PolicyName="inexact", PolicyDocument=policy(*inexact))
     since = start_period()
     # The advice must not narrow this permission either.
     me.run("decrypt -", me.run("encrypt - --key secret", b"a"), **settings(me))
@@ -163,6 +170,8 @@ def test_a_key_on_which_stored_data_depends_gets_no_advice(me: Workstation) -> N
     assert advised == {"key alias/granted (use)", "key alias/secret (administer)"}
     spared = [f"key alias/{name} (use)" for name in ("secret", "parameter", "bucket", "space")]
     assert {withheld[name] for name in [*spared, "statement 1 of written"]} == {"stored data may depend on its key"}
+    for number in range(1, len(inexact) + 1):
+        assert "does not name by their exact ARNs" in withheld[f"statement {number} of inexact"]
 
 
 def test_a_wrong_clock_makes_no_permission_old(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -22,7 +22,7 @@ use strongroom_aws::strongroom::{
 use strongroom_base::command::{Command, REGION};
 use strongroom_core::call::Call;
 use strongroom_core::failure::{Cause, Failure};
-use strongroom_policy::{Case, ResourcePolicy, matches_pattern};
+use strongroom_policy::{ArnParts, Case, ResourcePolicy, matches_pattern};
 use strongroom_service_ssm::hiding::BY_PATH;
 
 use super::age::Age;
@@ -149,16 +149,24 @@ impl Entry {
         (1..=NAMES_MAX).contains(&self.used.len())
     }
 
-    /// Returns the ARNs of the single keys whose use it may allow.
+    /// Returns each of its patterns that may allow the use of a key.
     pub(super) fn keys(&self) -> Vec<&str> {
-        if matches!(&self.source, Source::Generated(right, _) if right.level == PermissionLevel::Administer)
-        {
+        // An action or a pattern that names no service may be about any.
+        let may_be_kms =
+            |service: Option<&str>| service.is_none_or(|name| matches_pattern(name, "kms"));
+        let has_key_action = match &self.source {
+            Source::Generated(right, _) => right.level != PermissionLevel::Administer,
+            Source::Written(statement) => statement.actions.0.iter().any(|action| {
+                may_be_kms(action.as_str().split_once(':').map(|(service, _)| service))
+            }),
+            Source::Policy => false,
+        };
+        if !has_key_action {
             return Vec::new();
         }
         let patterns = self.source.patterns();
         patterns
-            .filter(|arn| !arn.contains(['*', '?']))
-            .filter(|arn| matches!(kind_and_name(arn), Some((AssetType::Key, _))))
+            .filter(|pattern| may_be_kms(ArnParts::parse(pattern).ok().map(|arn| arn.service)))
             .collect()
     }
 

@@ -23,6 +23,7 @@ use strongroom_core::call::Call;
 use strongroom_core::dependents::needed_through_services;
 use strongroom_core::failure::Failure;
 use strongroom_core::threads::aside::aside;
+use strongroom_policy::ArnParts;
 use strongroom_service_cloudtrail::search;
 
 use super::advice::{Entry, Verdict, withheld};
@@ -44,6 +45,8 @@ const NOT_REVIEWED: [&str; 4] = [
 const MEMBERS: &str = "which members of a group use its permissions; name a user to see that";
 const INCOMPLETE: &str = "the audit log may lack its uses in this period";
 const STORED_DATA: &str = "stored data may depend on its key";
+const UNNAMED_KEYS: &str = "it may allow keys that it does not name by their exact ARNs, and \
+    stored data may depend on them";
 const UNSEARCHED_DATA: &str = "the search for data under its key was incomplete, for example because a \
     standby does not answer or a record is damaged";
 const WRONG_CLOCK: &str = "The server's clock may be wrong, so the length of the period is unknown. \
@@ -364,8 +367,9 @@ impl Review {
     }
 }
 
-/// Returns those of the keys `arns` on which stored data may depend, each with the reason. The caller
-/// may not learn that about the keys of another account, so all of those are included.
+/// Returns those of the patterns `arns` that may match a key on which stored data depends, each with
+/// the reason. Only the exact ARN of a key in the caller's account can be left out, because the
+/// caller may not learn about the keys of another account.
 async fn keys_of_stored_data(
     call: &Call<'_>,
     arns: BTreeSet<String>,
@@ -373,11 +377,17 @@ async fn keys_of_stored_data(
     let (mut own, mut found) = (Vec::new(), BTreeMap::new());
     for arn in arns {
         aside().await;
-        if arn.split(':').nth(4) == Some(call.caller.account.as_str()) {
-            own.extend(key_with_arn(&call.core.records, &arn)?);
-        } else {
-            found.insert(arn, STORED_DATA);
-        }
+        let reason = match ArnParts::parse(&arn) {
+            Ok(parts) if parts.resource.starts_with("key/") && !arn.contains(['*', '?']) => {
+                if parts.account == call.caller.account.as_str() {
+                    own.extend(key_with_arn(&call.core.records, &arn)?);
+                    continue;
+                }
+                STORED_DATA
+            }
+            _ => UNNAMED_KEYS,
+        };
+        found.insert(arn, reason);
     }
     for (arn, has_data) in needed_through_services(call.core, &own).await? {
         let reason = match has_data {
