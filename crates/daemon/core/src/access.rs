@@ -10,3 +10,4 @@ pub mod needs;
 pub mod resolve;
 pub mod spelling;
 pub mod strictness;
+pub mod tables;

@@ -10,7 +10,6 @@ pub mod pending;
 pub mod reach;
 pub mod statements;
 mod subject;
-pub mod tables;
 
 use crate::catalog::Task;
 pub use subject::{Description, NAMES_SHOWN_MAX, Subject, enumerate, inline_policy};
@@ -33,9 +32,9 @@ pub const VALUE_READ: Declaration = Declaration::without_harm("value_read", |_| 
 })
 .on_request();
 
-/// The events of any change that [affects access](tables::affect_access), and so is judged by its
-/// outcome. A change can do both harms, and a webhook receives one event for it, so each also
-/// describes the other.
+/// The events of any change that [affects access](crate::access::tables::affect_access), and so is
+/// judged by its outcome. A change can do both harms, and a webhook receives one event for it, so
+/// each also describes the other.
 pub(crate) static VERDICTS: [Declaration; 2] = [
     Declaration::named(exposure::OPENED, Harm::Reachable, |subject| {
         let verdict = subject.verdict?;

@@ -3,8 +3,8 @@
 
 use strongroom_core::access::key_versions;
 use strongroom_core::access::needs::{Needs, Relation, Relative, key_with_arn};
+use strongroom_core::access::tables::{AccessTable, Write};
 use strongroom_core::failure::Failure;
-use strongroom_core::harm::tables::{AccessTable, Write};
 use strongroom_core::storage::key::{Key, KeyName};
 use strongroom_core::storage::records::KeyRecord;
 use strongroom_core::storage::replicas;

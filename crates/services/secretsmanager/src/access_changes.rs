@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use strongroom_core::access::tables::{Copies, Write};
 use strongroom_core::failure::{Failure, Unreadable, skip_damage};
-use strongroom_core::harm::tables::{Copies, Write};
 use strongroom_core::storage::records::Record;
 use strongroom_core::storage::repository::{Changes, Repository};
 

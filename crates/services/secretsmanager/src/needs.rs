@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use strongroom_core::access::needs::{KeyNeed, Needs, Relation, Relative, Unrecorded, key_named};
+use strongroom_core::access::tables::{AccessTable, Evidence};
 use strongroom_core::failure::Failure;
-use strongroom_core::harm::tables::{AccessTable, Evidence};
 use strongroom_core::storage::repository::Repository;
 use strongroom_core::storage::secrets::{DEFAULT_KEY, SecretName};
 use strongroom_store::Table;

@@ -1,8 +1,8 @@
 //! What the access to a parameter needs: the keys of its versions.
 
 use strongroom_core::access::needs::{KeyNeed, Needs};
+use strongroom_core::access::tables::{AccessTable, Write};
 use strongroom_core::failure::Failure;
-use strongroom_core::harm::tables::{AccessTable, Write};
 use strongroom_core::storage::repository::Repository;
 
 use crate::encryption::CONTEXT_KEY;

@@ -10,8 +10,8 @@ use std::time::Duration;
 use strongroom_store::Cursor;
 
 use super::resolve::{self, Naming, Reference};
+use super::tables::AccessTable;
 use crate::failure::Failure;
-use crate::harm::tables::AccessTable;
 use crate::identity::Caller;
 use crate::storage::key::Key;
 use crate::storage::repository::Repository;

@@ -13,6 +13,7 @@ use strongroom_base::id::AccountId;
 use strongroom_store::{Cursor, Expect, Name, RECORD_BYTES_MAX, ServiceTable, Table};
 
 use super::{Description, Subject};
+use crate::access::tables;
 use crate::failure::Failure;
 use crate::storage::records::{Record, Stored, records, text};
 use crate::storage::repository::Changes;
@@ -146,7 +147,7 @@ impl Replay {
     pub async fn open(core: &Core, bytes_max: usize) -> Result<(Self, Backlog), Failure> {
         let mut tables = tables(core);
         tables.push(PENDING_CHANGES);
-        let evidence = super::tables::all(core).filter_map(|declared| declared.evidence);
+        let evidence = tables::all(core).filter_map(|declared| declared.evidence);
         tables.extend(evidence.map(|evidence| evidence.table));
         let snapshots = core.records.snapshots(&tables).await;
         let [before, after] = snapshots.map(|(records, snapshot)| Past {
@@ -218,7 +219,7 @@ impl Past {
 
 fn transition(core: &Core, changes: &Changes) -> Result<Transition, Failure> {
     let mut transition = core.records.transition(changes, &tables(core))?;
-    for (name, record) in super::tables::evidence(core, changes)? {
+    for (name, record) in tables::evidence(core, changes)? {
         let row = RowChange::new(&name, Some(record.clone()), Some(record.as_slice()));
         transition.rows.push(row);
     }
@@ -227,7 +228,7 @@ fn transition(core: &Core, changes: &Changes) -> Result<Transition, Failure> {
 
 /// Returns the tables whose rows decide access.
 fn tables(core: &Core) -> Vec<Table> {
-    let all = super::tables::all(core);
+    let all = tables::all(core);
     all.map(|declared| declared.table).collect()
 }
 

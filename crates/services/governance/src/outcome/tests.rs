@@ -6,10 +6,10 @@ use std::sync::Mutex;
 
 use serde_json::json;
 use strongroom_audit::Value;
+use strongroom_core::access::tables::affect_access;
 use strongroom_core::audit::log::Arrival;
 use strongroom_core::catalog::Task;
 use strongroom_core::harm::Subject;
-use strongroom_core::harm::tables::affect_access;
 use strongroom_core::unsealed::{AuditWatcher, Flush};
 
 use super::*;

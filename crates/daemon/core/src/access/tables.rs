@@ -76,7 +76,7 @@ pub fn affect_access(core: &Core, changes: &Changes) -> bool {
 }
 
 /// Returns the [`Evidence`] for all of `changes`.
-pub(super) fn evidence(core: &Core, changes: &Changes) -> Result<Copies, Failure> {
+pub(crate) fn evidence(core: &Core, changes: &Changes) -> Result<Copies, Failure> {
     let mut all = Vec::new();
     for (declared, write) in declared_writes(core, changes) {
         if let Some(evidence) = declared.evidence {
@@ -103,7 +103,7 @@ fn declared_writes<'w>(
 }
 
 /// Returns the tables whose rows decide access.
-pub(super) fn all(core: &Core) -> impl Iterator<Item = &'static AccessTable> {
+pub(crate) fn all(core: &Core) -> impl Iterator<Item = &'static AccessTable> {
     let definitions = core.catalog.definitions();
     let declared = definitions.flat_map(|definition| definition.needs.tables);
     IDENTITY_TABLES.iter().chain(declared)
