@@ -91,6 +91,7 @@ def test_a_shared_backup_does_not_pass_to_a_namesake(cluster: Cluster) -> None:
     assert ids[0] in client.delete_resource_policy(ResourceArn=arn)["Policy"]
 
 
+@pytest.mark.long
 def test_paging_survives_the_deletion_of_listed_items(cluster: Cluster) -> None:
     client = cluster.owner.client
     made = [back_up(cluster) for _ in range(3)]
@@ -119,6 +120,7 @@ def test_paging_survives_the_deletion_of_listed_items(cluster: Cluster) -> None:
         client.describe_clusters(NextToken=client.describe_backups(MaxResults=1)["NextToken"])
 
 
+@pytest.mark.long
 def test_inputs_are_honoured_or_refused(cluster: Cluster) -> None:
     client = cluster.owner.client
     kept, expiring = back_up(cluster), back_up(cluster)

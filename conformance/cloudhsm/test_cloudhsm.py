@@ -164,6 +164,7 @@ def test_hsms_are_watched(owner: Owner, cluster: Cluster) -> None:
         assert (details["clusterId"], details["subject"]) == (cluster.id, name)
 
 
+@pytest.mark.long
 def test_the_stock_command_line(owner: Owner, cluster: Cluster) -> None:
     wanted = ["--hsm-type", "hsm1.medium", "--subnet-ids", *SUBNETS]
     made = owner.aws("create-cluster", *wanted, "--tag-list", "Key=use,Value=tutorial")["Cluster"]

@@ -27,6 +27,7 @@ def test_only_new_clusters_are_restricted(server: Server) -> None:
 
 
 @pytest.mark.parametrize(("mode", "enforce"), [("FIPS", True), ("FIPS", False), ("NON_FIPS", True)])
+@pytest.mark.long
 def test_a_backup_keeps_its_restrictions_under_the_other_setting(server: Server, mode: str, enforce: bool) -> None:
     restart(server, enforce=enforce)
     original = Zones(server.node.nodes, Mode=mode)

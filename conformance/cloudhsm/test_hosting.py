@@ -78,6 +78,7 @@ def test_the_group_of_the_sockets_connects(
     server.stop()
 
 
+@pytest.mark.long
 def test_remote_clients_survive_new_clusters(server: Production) -> None:
     cluster = server.active_cluster()
     cluster.configuration = str(server.folder / "etc" / "remote.toml")
@@ -100,6 +101,7 @@ def test_remote_clients_survive_new_clusters(server: Production) -> None:
     assert "backup_id" in cluster.command("backup", "--config", "server.toml", "--cluster-id", "payments")["data"]
 
 
+@pytest.mark.long
 def test_configure_keeps_the_file_usable(server: Production) -> None:
     cluster = server.active_cluster()
     (server.folder / "etc").mkdir()
@@ -117,6 +119,7 @@ def test_configure_keeps_the_file_usable(server: Production) -> None:
     assert not file.read_text().strip()
 
 
+@pytest.mark.long
 def test_hsms_are_counted_across_regions_and_accounts(server: Production) -> None:
     def add_hsm(account: str, region: str) -> None:
         server.use(account, region)

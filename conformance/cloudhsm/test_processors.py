@@ -33,6 +33,7 @@ def threads(process: int) -> list[tuple[str, set[int]]]:
     return found
 
 
+@pytest.mark.long
 def test_only_workers_their_lanes_and_the_pools_are_pinned(server: Owner) -> None:
     # These calls start an HSM, the S3 gateway and a thread that hashes a password.
     cluster = Cluster(server)

@@ -58,6 +58,7 @@ def zeroize_during_backups(cluster: Cluster, client: dict[str, str]) -> None:
             one.result()
 
 
+@pytest.mark.long
 def test_a_zeroized_hsm_never_answers_again(cluster: Cluster) -> None:
     owner = cluster.owner
 
@@ -83,6 +84,7 @@ def test_a_zeroized_hsm_never_answers_again(cluster: Cluster) -> None:
         cluster.wait("ACTIVE", 1)
 
 
+@pytest.mark.long
 def test_an_hsm_that_is_deleted_while_it_starts_is_gone(cluster: Cluster) -> None:
     for _ in range(ROUNDS):
         cluster.owner.client.delete_hsm(ClusterId=cluster.id, HsmId=cluster.add_hsm(ZONES[1]))

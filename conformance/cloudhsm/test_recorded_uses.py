@@ -30,6 +30,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Production]:
     yield from open_server(tmp_path_factory.mktemp("u"))
 
 
+@pytest.mark.long
 def test_sealing_and_zeroizing_log_the_uses_of_a_remote_client(server: Production) -> None:
     # A cluster that was never initialized has had no keys, so its deletion leaves no gap.
     unused = Cluster(server)
@@ -71,6 +72,7 @@ def test_sealing_and_zeroizing_log_the_uses_of_a_remote_client(server: Productio
     assert gaps(server) == []
 
 
+@pytest.mark.long
 def test_a_restore_leaves_a_gap_even_after_an_orderly_stop(server: Production) -> None:
     cluster = server.active_cluster()
     server.stop()
@@ -85,6 +87,7 @@ def test_a_restore_leaves_a_gap_even_after_an_orderly_stop(server: Production) -
     assert (gap["clusterId"], gap["cause"]) == (cluster.id, "restore")
 
 
+@pytest.mark.long
 def test_a_wrap_counts_once_and_a_search_after_a_kill_is_incomplete(server: Production) -> None:
     cluster = server.active_cluster()
     server.run(sys.executable, "-c", WRAP, server.module, f"alice:{PASSWORD}", STRONGROOM_PKCS11=cluster.configuration)

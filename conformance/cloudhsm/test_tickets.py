@@ -13,7 +13,9 @@ from moved_clock import MovedClock
 HOUR = 3600
 
 
-@pytest.mark.parametrize(("uses", "error_code"), [([7, 14], 0), ([], 1)], ids=["busy", "idle"])
+@pytest.mark.parametrize(
+    ("uses", "error_code"), [pytest.param([7, 14], 0, marks=pytest.mark.long), ([], 1)], ids=["busy", "idle"]
+)
 def test_only_use_renews_a_ticket(
     tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch, uses: list[int], error_code: int
 ) -> None:

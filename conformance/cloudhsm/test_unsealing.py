@@ -39,6 +39,7 @@ def test_each_share_is_given_once(server: Production) -> None:
     assert len(server.hsm_processes()) == 2
 
 
+@pytest.mark.long
 def test_an_hsm_that_lost_its_shares_asks_for_more(server: Production) -> None:
     cluster = server.active_cluster()
     server.operate("seal")
@@ -52,7 +53,7 @@ def test_an_hsm_that_lost_its_shares_asks_for_more(server: Production) -> None:
     assert_serving(server, cluster)
 
 
-@pytest.mark.parametrize("has_roster", [True, False])
+@pytest.mark.parametrize("has_roster", [True, pytest.param(False, marks=pytest.mark.long)])
 def test_after_a_restore(server: Production, has_roster: bool) -> None:
     cluster = server.active_cluster()
     server.stop()
@@ -126,6 +127,7 @@ def test_configured_and_typed_shares_add_up(server: Production) -> None:
     assert_serving(server, cluster)
 
 
+@pytest.mark.long
 def test_a_sealed_hsm_opens_when_the_secret_is_back(server: Production) -> None:
     server.configure('[seal]\nfile = "secret"\n')
     server.stop()

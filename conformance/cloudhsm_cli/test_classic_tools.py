@@ -39,6 +39,7 @@ def users(hsm: ClassicHsm) -> dict[str, list[str]]:
     return {row[2]: row for row in rows if len(row) == 6 and row[0].isdigit()}
 
 
+@pytest.mark.long
 def test_five_wrong_passwords_lock_a_user(hsm: ClassicHsm) -> None:
     hsm.manage("createUser CU carol password1", "y")
     for _ in range(5):
@@ -91,6 +92,7 @@ def test_credentials_in_the_environment_have_no_effect(hsm: ClassicHsm, role: st
     assert "No user is logged in" in hsm.run(*tool, "singlecmd", "findKey", status=1)
 
 
+@pytest.mark.long
 def test_only_the_owner_manages_a_shared_key(hsm: ClassicHsm, kek: str) -> None:
     hsm.manage("createUser CU bob password1", "y")
     bob, owner = users(hsm)["bob"][0], "CU user 1234"
@@ -114,6 +116,7 @@ def test_only_the_owner_manages_a_shared_key(hsm: ClassicHsm, kek: str) -> None:
     assert hsm.find("-l renamed") == []
 
 
+@pytest.mark.long
 def test_openssl_verifies_every_signature_mechanism(hsm: ClassicHsm, rsa: list[str]) -> None:
     curve = hsm.pair("genECCKeyPair -i 14 -l ec")
     ecdsa = enumerate(["sha1", "sha224", "sha256", "sha384", "sha512"], 15)
@@ -172,7 +175,14 @@ def test_files_without_a_header_are_standard_key_wraps(hsm: ClassicHsm, kek: str
     assert hsm.attribute(copy, 371) == hsm.attribute(key, 371)
 
 
-@pytest.mark.parametrize("command", ["genrsa", "genrsa -traditional", "ecparam -genkey -name prime256v1"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param("genrsa", marks=pytest.mark.long),
+        pytest.param("genrsa -traditional", marks=pytest.mark.long),
+        "ecparam -genkey -name prime256v1",
+    ],
+)
 def test_a_private_key_of_openssl_is_imported_and_exported(hsm: ClassicHsm, kek: str, command: str) -> None:
     hsm.run("openssl", *command.split(), "-out", "original.pem")
     key = hsm.create(f"importPrivateKey -l private -f original.pem -w {kek}")

@@ -95,6 +95,7 @@ def test_nobody_else_can_activate_an_unfinished_cluster(site: Site) -> None:
     site.check_ready()
 
 
+@pytest.mark.long
 def test_a_missing_permission_creates_nothing(site: Site) -> None:
     iam = dev_server.client(site.endpoint, "iam", "test")
     iam.create_user(UserName="dave")
@@ -114,6 +115,7 @@ def test_a_missing_permission_creates_nothing(site: Site) -> None:
     site.setup("--hsms", "1", **dave)
 
 
+@pytest.mark.long
 def test_an_unreachable_hsm_creates_nothing(site: Site) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -136,6 +138,7 @@ def test_an_unreachable_hsm_creates_nothing(site: Site) -> None:
     assert site.clusters() == []
 
 
+@pytest.mark.long
 def test_a_file_without_room_creates_nothing(site: Site) -> None:
     site.file.parent.mkdir()
     site.file.symlink_to("absent")
@@ -147,12 +150,14 @@ def test_a_file_without_room_creates_nothing(site: Site) -> None:
     assert sorted(site.file.parent.iterdir()) == [site.file, site.pending]
 
 
+@pytest.mark.long
 def test_a_server_without_room_creates_nothing(site: Site) -> None:
     (site.folder / "data/hsm").touch()
     assert "cannot create the socket" in site.setup("--address", str(site.folder), status=1)
     assert site.clusters() == []
 
 
+@pytest.mark.long
 def test_each_repetition_continues_with_the_same_cluster(site: Site) -> None:
     site.setup("--hsms", "1", "--address", str(site.folder), status=1)
     saved = site.pending.read_bytes()
@@ -175,6 +180,7 @@ def test_a_saved_password_that_others_can_read_is_not_used(site: Site) -> None:
     assert site.clusters() == []
 
 
+@pytest.mark.long
 def test_a_sealed_hsm_is_waited_for() -> None:
     with NewServer() as server:
         shares = shares_in(server.setup(*SHARES))

@@ -36,6 +36,7 @@ def await_another(owner: Owner, process: int) -> None:
     until(owner.hsm_processes, lambda found: process not in found and len(found) == len(ZONES))
 
 
+@pytest.mark.long
 def test_a_shell_goes_on_when_either_hsm_is_killed(cluster: Cluster) -> None:
     owner = cluster.owner
     environment = os.environ | {"STRONGROOM_PKCS11": cluster.configuration}

@@ -51,6 +51,7 @@ def test_a_new_pair_gets_an_id_unless_one_is_named(hsm: CloudHsm) -> None:
     assert ids(hsm, "half") == ["", "0x77"]
 
 
+@pytest.mark.long
 def test_a_repair_gives_each_pair_one_id(hsm: CloudHsm) -> None:
     labels = ["one", "two", "half"]
     generate(hsm, "one")

@@ -126,6 +126,7 @@ def test_only_a_development_server_unlocks_at_the_address_of_its_api(server: Ser
     assert send(f"{server.endpoint}/{path}/adv")[0] != 200
 
 
+@pytest.mark.long
 def test_the_first_machines_of_a_region_can_be_added_at_once(server: Server) -> None:
     with ThreadPoolExecutor(3) as pool:
         pins = list(pool.map(lambda name: server.add(name, "--region", "eu-west-1")["Clevis"], "abc"))
@@ -189,6 +190,7 @@ def test_a_machine_without_its_alias_gets_no_second_key_by_accident(server: Serv
     assert len({machine["KeyArn"], second, server.add("lost")["KeyArn"]}) == 3
 
 
+@pytest.mark.long
 def test_a_flood_fills_neither_the_audit_log_nor_a_quota_nor_the_listener(server: Server) -> None:
     url, point = recovery_url(server.add("flooded")["Clevis"]["url"]), new_point()
     sources = [STRANGER, "127.0.0.1"] * 50

@@ -76,6 +76,7 @@ def copy(verb, source_path, target_path, **arguments):
 
 
 @pytest.mark.parametrize("which", [0, 1])
+@pytest.mark.long
 def test_either_key_alone_opens_the_file(kms, keys, plain, sealed, which):
     assert sealed.stat().st_size > FILE_BYTES
     opened = plain.with_name(f"opened-{which}")
@@ -83,6 +84,7 @@ def test_either_key_alone_opens_the_file(kms, keys, plain, sealed, which):
     assert filecmp.cmp(plain, opened, shallow=False)
 
 
+@pytest.mark.long
 def test_a_disabled_key_opens_nothing_and_the_other_still_does(kms, keys, both, sealed):
     small, _ = SDK.encrypt(source=b"small", keyring=both, encryption_context=CONTEXT)
     kms.disable_key(KeyId=keys[0])

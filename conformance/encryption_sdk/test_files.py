@@ -26,7 +26,7 @@ MPL = AwsCryptographicMaterialProviders(config=MaterialProvidersConfig())
 SIGNED = Algorithm.AES_256_GCM_HKDF_SHA512_COMMIT_KEY_ECDSA_P384
 UNSIGNED = Algorithm.AES_256_GCM_HKDF_SHA512_COMMIT_KEY
 # Nothing, less than a frame, exactly one, and several with a rest.
-LENGTHS = [0, 1, 256 * 1024, 1_000_000]
+LENGTHS = [*(pytest.param(length, marks=pytest.mark.long) for length in (0, 1, 256 * 1024)), 1_000_000]
 
 
 @pytest.fixture(scope="module")
@@ -81,7 +81,7 @@ def test_the_sdk_opens_ours(keys, keyring, file, length, options, suite):
 
 @pytest.mark.parametrize("length", LENGTHS)
 @pytest.mark.parametrize("suite", [SIGNED, UNSIGNED])
-@pytest.mark.parametrize("frame_length", [4096, 1 << 20])
+@pytest.mark.parametrize("frame_length", [4096, pytest.param(1 << 20, marks=pytest.mark.long)])
 def test_ours_opens_the_sdks(keys, keyring, file, length, suite, frame_length):
     plaintext = os.urandom(length)
     sealed, _ = SDK.encrypt(
@@ -100,6 +100,7 @@ def test_ours_opens_the_sdks(keys, keyring, file, length, suite, frame_length):
 @pytest.mark.parametrize("frame_length", [0, 128, 1024, 2048])
 @pytest.mark.parametrize("suite", [SIGNED, UNSIGNED])
 @pytest.mark.parametrize("context", [{}, {"tenant": "7", "é": "ü", "empty": "-"}])
+@pytest.mark.long
 def test_ours_opens_every_framing_of_the_sdk(
     keyring: Any, file: pathlib.Path, frame_length: int, suite: Algorithm, context: dict[str, str],
 ) -> None:

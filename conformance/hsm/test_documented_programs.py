@@ -79,6 +79,7 @@ def test_ssh_logs_in(programs: Programs) -> None:
     assert "Permission denied" in programs.run(serve.replace("ssh-keygen", ": "), refused)
 
 
+@pytest.mark.long
 def test_nginx_signs_in_every_worker(programs: Programs) -> None:
     folder = programs.shell.folder
     [port] = free_ports(1)

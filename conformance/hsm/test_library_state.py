@@ -97,6 +97,7 @@ def test_a_program_logs_in_again_after_a_password_change(token: Hsm, officer: Se
     assert struct.unpack("4L", info)[1] == rw_public_session
 
 
+@pytest.mark.long
 def test_token_flags_count_wrong_pins(officer: Session, bob: Session) -> None:
     low, final, locked = TokenFlag.USER_PIN_COUNT_LOW, TokenFlag.USER_PIN_FINAL_TRY, TokenFlag.USER_PIN_LOCKED
 

@@ -238,6 +238,7 @@ def test_ed448_keys_are_unwrapped_and_sign(user: Session) -> None:
     assert user.output("WrapKey", how, kek, key) == wrapped
 
 
+@pytest.mark.long
 def test_rsa_keys_have_exactly_the_requested_size(user: Session) -> None:
     public, key = user.pair(M.RSA_X9_31_KEY_PAIR_GEN, {A.MODULUS_BITS: 2068}, {})
     verifier = rsa.RSAPublicNumbers(65537, int.from_bytes(user.get(public, A.MODULUS))).public_key()

@@ -75,6 +75,7 @@ def test_gnutls(hsm: Hsm) -> None:
     assert "ok" in hsm.run(*tool, "--test-sign", f"{token};object=gnutls;type=private")
 
 
+@pytest.mark.long
 def test_java_keeps_and_uses_keys(hsm: Hsm, java: str) -> None:
     store = ["-keystore", "NONE", "-storetype", "PKCS11", "-storepass", "1234"]
     provider = ["-providerClass", "sun.security.pkcs11.SunPKCS11", "-providerArg", java]

@@ -81,12 +81,13 @@ def ecdh(session: pkcs11.Session, group: dict[str, Any], test: dict[str, bytes])
     ("name", "attempt", "least"),
     [
         ("aes_gcm", gcm, 200),
-        pytest.param("aes_cbc_pkcs5", cbc, 200, marks=pytest.mark.long),
-        pytest.param("aes_cmac", cmac, 280, marks=pytest.mark.long),
-        pytest.param("hmac_sha256", hmac, 170, marks=pytest.mark.long),
-        pytest.param("ecdh_secp256r1_ecpoint", ecdh, 300, marks=pytest.mark.long),
+        ("aes_cbc_pkcs5", cbc, 200),
+        ("aes_cmac", cmac, 280),
+        ("hmac_sha256", hmac, 170),
+        ("ecdh_secp256r1_ecpoint", ecdh, 300),
     ],
 )
+@pytest.mark.long
 def test_vectors(session: pkcs11.Session, name: str, attempt: Try, least: int) -> None:
     count = 0
     for group in wycheproof(name):

@@ -2,12 +2,14 @@
 
 import re
 
+import pytest
 from hsm import Hsm
 from pages import Shell, blocks
 
 PAGE = "docs/operations/java.md"
 
 
+@pytest.mark.long
 def test_the_example_keytool_and_jarsigner(hsm: Hsm, guide: Shell) -> None:
     # `long` runs Tomcat.
     example, sign, certify = (block for block in blocks(PAGE) if "CATALINA" not in block)

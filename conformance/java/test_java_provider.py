@@ -62,7 +62,17 @@ def variables(cluster: Cluster) -> dict[str, str]:
 
 @pytest.mark.parametrize(
     "program",
-    ["Algorithms", "BadInput", "Libraries", "Lifetimes", "Logs", "NamedKeys", "Recovery", "Stores", "Tutorial"],
+    [
+        pytest.param("Algorithms", marks=pytest.mark.long),
+        pytest.param("BadInput", marks=pytest.mark.long),
+        pytest.param("Libraries", marks=pytest.mark.long),
+        "Lifetimes",
+        pytest.param("Logs", marks=pytest.mark.long),
+        pytest.param("NamedKeys", marks=pytest.mark.long),
+        "Recovery",
+        "Stores",
+        "Tutorial",
+    ],
 )
 def test_program(hsm: Hsm, java: list[str], program: str) -> None:
     assert hsm.run(*java, program) == ""
@@ -78,6 +88,7 @@ def test_50_000_operations_leak_nothing(empty_hsm: Hsm, java: list[str], fixed_h
     ("variable", "cause"),
     [("STRONGROOM_PKCS11_MODULE", "set STRONGROOM_PKCS11_MODULE to"), ("STRONGROOM_PKCS11", "missing-file")],
 )
+@pytest.mark.long
 def test_a_missing_file_is_named(hsm: Hsm, java: list[str], tmp_path: pathlib.Path, variable: str, cause: str) -> None:
     printed = hsm.run("env", f"{variable}={tmp_path}/missing-file", *java, "Algorithms", status=1)
     assert "ProviderInitializationException" in printed.splitlines()[0]

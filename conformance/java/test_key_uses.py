@@ -63,7 +63,8 @@ def test_totals_equal_the_calls_across_a_failover_and_a_restart(cluster: Cluster
     assert gaps(owner) == []
 
 
-@pytest.mark.parametrize("victim", [pytest.param("hsm", marks=pytest.mark.long), "service"])
+@pytest.mark.parametrize("victim", ["hsm", "service"])
+@pytest.mark.long
 def test_a_kill_leaves_a_gap_around_the_lost_use(cluster: Cluster, victim: str) -> None:
     owner = cluster.owner
     sign(cluster)

@@ -281,6 +281,7 @@ def test_the_requirements_on_a_cluster(server: KeyStoreServer, setup: Setup) -> 
     assert "stays in its cluster" in server.log()
 
 
+@pytest.mark.long
 def test_a_key_that_is_newer_than_the_backup_can_be_replicated(server: KeyStoreServer) -> None:
     cluster, store = server.cluster_store()
     backup = cluster.command("backup", "--data", str(server.data))["data"]["backup_id"]

@@ -305,6 +305,7 @@ def test_a_slow_handshake_serves_later_requests(server: KeyStoreServer, store: S
         server.proxy.handshake_seconds = 0
 
 
+@pytest.mark.long
 def test_a_key_that_hangs_gets_one_request_at_a_time(server: KeyStoreServer, store: Store) -> None:
     impatient = dev_server.client(server.endpoint, "kms", "test")
     key, others = store.create_key(XksKeyId="hanging"), kms_reads(store.kms, store.create_key())

@@ -195,6 +195,7 @@ def test_keys_survive_a_restart_and_a_rotation_of_the_domain(server: KeyStoreSer
         call()
 
 
+@pytest.mark.long
 def test_a_reset_of_the_development_server_removes_the_stores(server: KeyStoreServer, stores: dict[str, Store]) -> None:
     server.control("POST", "reset", {})
     for store in stores.values():

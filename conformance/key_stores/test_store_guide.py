@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from cluster import ZONES, Cluster, until
 from fake_proxy import CREDENTIAL
 from key_store_server import KeyStoreServer
@@ -13,6 +14,7 @@ PAGE = "docs/operations/key-stores.md"
 PATIENT = 'aws() { for _ in 1 2 3 4; do command aws "$@" && return; done; return 1; }'
 
 
+@pytest.mark.long
 def test_the_guide(server: KeyStoreServer) -> None:
     kms, cluster, shell = server.kms, Cluster(server), Shell(server.folder)
     cluster.begin(ZONES)

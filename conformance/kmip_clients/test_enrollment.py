@@ -6,6 +6,7 @@ import ssl
 import subprocess
 from pathlib import Path
 
+import pytest
 from kmip.core import enums
 from kmip_gateway import NEW_KEY, Dev, Identity, command, pykmip
 from kmip_wire import connect
@@ -29,6 +30,7 @@ def test_a_renewal_keeps_the_objects_and_both_certificates_work_until_one_is_del
         assert [one.reason("get", unique_identifier=key) for one in (old, new)] == [3, 0]
 
 
+@pytest.mark.long
 def test_a_version_1_certificate_joins_a_space(dev: Dev, identity: Identity, tmp_path: Path) -> None:
     script = f"{NEW_KEY} -subj /CN=old -keyout client.key -out csr"
     script += " && openssl x509 -req -in csr -key client.key -days 365 -out client.pem"

@@ -36,6 +36,7 @@ def test_clients_are_isolated_and_disabling_a_kms_key_stops_the_next_get(dev: De
         assert material(owner, key) == fetched
 
 
+@pytest.mark.long
 def test_an_administrator_restores_a_destroyed_object(dev: Dev) -> None:
     with connect(dev.gateway, dev.enroll("careless")) as client:
         key = create(client, "master")

@@ -18,6 +18,7 @@ from pages import free_ports
 CONTINUE = enums.BatchErrorContinuationOption.CONTINUE
 
 
+@pytest.mark.long
 def test_pykmip_reads_while_each_node_is_sealed_in_turn(tmp_path_factory: pytest.TempPathFactory) -> None:
     with running(tmp_path_factory.mktemp("n"), "ab", configuration=section(ACCOUNT)) as nodes:
         [port], hosts, ca = free_ports(1), ["127.0.0.1", "127.0.0.2"], nodes.folder / "gateways.pem"
@@ -36,6 +37,7 @@ def test_pykmip_reads_while_each_node_is_sealed_in_turn(tmp_path_factory: pytest
             unseal(node)
 
 
+@pytest.mark.long
 def test_an_open_connection_gets_errors_and_then_works_again(site: Site) -> None:
     node = site.begin(site.single("a"))
     server = gateway_of(node)

@@ -6,8 +6,10 @@ import subprocess
 
 import kmip_gateway
 import kmip_service
+import pytest
 
 
+@pytest.mark.long
 def test_a_name_finds_denied_calls_and_those_under_another_name(dev: kmip_gateway.Dev) -> None:
     iam = dev.client("iam")
     client = kmip_service.Client.enroll(iam, dev.folder / "data" / kmip_service.SOCKET, "audited")

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import dev_server
 import kmip_service
+import pytest
 from journal_site import Site
 from kmip_gateway import Dev, Identity, command, self_signed
 from kmip_nodes import administrator, gateway_of, new_client
@@ -76,6 +77,7 @@ def test_a_key_that_a_client_could_not_use_is_refused(dev: Dev, tmp_path: Path) 
     assert iam.list_user_policies(UserName="steady")["PolicyNames"] == ["kmip"]
 
 
+@pytest.mark.long
 def test_a_space_that_mixes_keys_works_and_is_reported_until_it_is_moved(site: Site) -> None:
     node = site.begin(site.single("a"))
     server, env, iam, arn = gateway_of(node), administrator(node), node.connect("iam"), new_key(node.connect("kms"))
@@ -95,6 +97,7 @@ def test_a_space_that_mixes_keys_works_and_is_reported_until_it_is_moved(site: S
         node.ends("kmip_keys_mixed")
 
 
+@pytest.mark.long
 def test_a_move_leaves_a_client_working_in_another_region(dev: Dev) -> None:
     path, iam = dev.folder / "data" / kmip_service.SOCKET, dev.client("iam")
     identity = enroll_with_iam(iam, dev.folder / "roaming", "roaming", None)

@@ -58,6 +58,7 @@ def protection(client: Connection, key: object) -> list[object]:
     return [only(attribute, "attribute_value") for attribute in found.get("attribute", [])]
 
 
+@pytest.mark.long
 def test_pykmip_creates_a_pair_and_stores_a_certificate(dev: Dev) -> None:
     identity = dev.enroll("pairs", "--key", dev.client("kms").create_key()["KeyMetadata"]["Arn"])
     der = ssl.PEM_cert_to_DER_cert(identity.certificate.read_text())
@@ -99,6 +100,7 @@ def test_another_algorithm_is_not_returned_as_pkcs_1(dev: Dev, identity: Identit
         assert reason == REASON.KEY_FORMAT_TYPE_NOT_SUPPORTED.value
 
 
+@pytest.mark.long
 def test_a_refused_object_leaves_nothing(dev: Dev) -> None:
     private = ENCODED["private_key", FORMAT.PKCS_1]
     request = x509.CertificateSigningRequestBuilder(x509.Name([])).sign(KEY, hashes.SHA256())
@@ -165,6 +167,7 @@ def test_protection_is_reported_and_cannot_be_lifted(dev: Dev) -> None:
         assert client.reason("get", unique_identifier=private) == DENIED
 
 
+@pytest.mark.long
 def test_only_the_first_object_gets_pykmips_default_name(dev: Dev) -> None:
     identity, values = dev.enroll("unnamed"), [b"first", b"second"]
     with pykmip(dev.gateway, identity) as client:
@@ -174,6 +177,7 @@ def test_only_the_first_object_gets_pykmips_default_name(dev: Dev) -> None:
         assert locate(raw, "Secret Data") == keys[:1]
 
 
+@pytest.mark.long
 def test_restore_names_the_lock_of_a_client_and_removes_it(dev: Dev) -> None:
     identity = dev.enroll("locked")
     with pykmip(dev.gateway, identity) as client, connect(dev.gateway, identity) as raw:

@@ -13,7 +13,12 @@ from provider_guide import ENGINE_PAGE, PAGE, Guide
 HOUR = 3600
 WEEK = 7 * 24 * HOUR
 P256 = "ec --curve secp256r1"
-KINDS = [P256, "ec --curve secp521r1", "ec --curve ed25519", "rsa --modulus-size-bits 2048 --public-exponent 65537"]
+KINDS = [
+    P256,
+    pytest.param("ec --curve secp521r1", marks=pytest.mark.long),
+    pytest.param("ec --curve ed25519", marks=pytest.mark.long),
+    pytest.param("rsa --modulus-size-bits 2048 --public-exponent 65537", marks=pytest.mark.long),
+]
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -45,6 +50,7 @@ def test_nginx_serves_and_reloads(guide: Guide, kind: str) -> None:
 
 # The provider can log in again by itself. The engine depends on the library's ticket.
 @pytest.mark.parametrize("page", [PAGE, ENGINE_PAGE], ids=["provider", "engine"])
+@pytest.mark.long
 def test_nginx_survives_restarts_and_an_idle_week(guide: Guide, page: str) -> None:
     guide.run(guide.create)
     with guide.nginx(page=page):
@@ -61,6 +67,7 @@ def test_nginx_survives_restarts_and_an_idle_week(guide: Guide, page: str) -> No
         assert guide.serving_workers() == workers
 
 
+@pytest.mark.long
 def test_nginx_recovers_from_handshakes_during_an_outage(guide: Guide) -> None:
     guide.run(guide.create)
     with guide.nginx(workers=1):
@@ -77,6 +84,7 @@ def test_nginx_recovers_from_handshakes_during_an_outage(guide: Guide) -> None:
         assert len(workers) == 1
 
 
+@pytest.mark.long
 def test_nginx_with_a_former_password_locks_nobody_out(guide: Guide) -> None:
     alice = "--username alice --role crypto-user"
     guide.hsm.admin(f"user create {alice} --password first")

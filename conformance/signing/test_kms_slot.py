@@ -77,7 +77,15 @@ def signer(account: Account) -> tuple[Program, int]:
     return program, program.key("release")
 
 
-@pytest.mark.parametrize("spec", ["ECC_NIST_P256", "ECC_NIST_P384", "ECC_NIST_P521", "ECC_SECG_P256K1"])
+@pytest.mark.parametrize(
+    "spec",
+    [
+        "ECC_NIST_P256",
+        pytest.param("ECC_NIST_P384", marks=pytest.mark.long),
+        pytest.param("ECC_NIST_P521", marks=pytest.mark.long),
+        pytest.param("ECC_SECG_P256K1", marks=pytest.mark.long),
+    ],
+)
 def test_ecdsa_signs_a_digest_of_any_hash(account: Account, spec: str) -> None:
     account.key("key", spec)
     program, public = Program(account, account.root), public_key(account, "key")
@@ -187,6 +195,7 @@ def test_the_slot_changes_nothing_and_reveals_no_key(account: Account) -> None:
     check(public_key(account, "release"), sign(program, key))
 
 
+@pytest.mark.long
 def test_a_listing_has_exactly_the_keys_that_the_caller_may_use(account: Account) -> None:
     ids = {alias: account.key(alias) for alias in ("given", "verified", "by-policy", "withheld")}
     account.key("symmetric", "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
@@ -219,6 +228,7 @@ def test_a_listing_has_exactly_the_keys_that_the_caller_may_use(account: Account
 
 
 @pytest.mark.parametrize("count", [201, pytest.param(10_000, marks=[pytest.mark.long, pytest.mark.timeout(900)])])
+@pytest.mark.long
 def test_the_calls_to_find_a_key_do_not_grow_with_the_account(account: Account, count: int) -> None:
     for _ in range(count - 1):
         account.kms.create_key(KeySpec="ECC_NIST_P256", KeyUsage="SIGN_VERIFY")
@@ -269,6 +279,7 @@ def test_a_listed_label_finds_its_own_key(account: Account) -> None:
     assert sorted(found) == sorted(key_id.encode() for key_id in ids)
 
 
+@pytest.mark.long
 def test_a_key_is_listed_under_each_of_its_aliases(account: Account) -> None:
     key_id, public = account.key("release"), public_key(account, "release")
     account.command("allow ci --key release --sign")
@@ -288,6 +299,7 @@ def test_a_key_is_listed_under_each_of_its_aliases(account: Account) -> None:
     check(public, sign(named, named.key("release")))
 
 
+@pytest.mark.long
 def test_an_arn_finds_its_key_from_another_region(account: Account) -> None:
     key_id, public = account.key("release"), public_key(account, "release")
     account.command("allow ci --key release --sign")
@@ -316,6 +328,7 @@ def test_a_pod_signs_as_its_role(tmp_path: pathlib.Path) -> None:
     assert ":assumed-role/orders/" in json.loads(event["CloudTrailEvent"])["userIdentity"]["arn"]
 
 
+@pytest.mark.long
 def test_a_restart_or_an_ended_session_needs_no_restart_of_the_program(
     tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -396,6 +409,7 @@ def test_a_stuck_credential_process_does_not_hang_the_program(account: Account) 
     assert "did not end within 15 seconds" in account.log.read_text()
 
 
+@pytest.mark.long
 def test_a_program_that_ignores_its_children_can_use_a_credential_process(account: Account) -> None:
     account.key("release")
     output = {"Version": 1, "AccessKeyId": account.id, "SecretAccessKey": "test"}
@@ -430,6 +444,7 @@ def test_parent_and_child_sign_after_fork(account: Account) -> None:
     assert account.signers("release") == ["user/ci"] * 3
 
 
+@pytest.mark.long
 def test_threads_sign_at_once(account: Account, monkeypatch: pytest.MonkeyPatch) -> None:
     program, key = signer(account)
     public = public_key(account, "release")
@@ -445,6 +460,7 @@ def test_threads_sign_at_once(account: Account, monkeypatch: pytest.MonkeyPatch)
     assert len(account.signers("release")) == 200
 
 
+@pytest.mark.long
 def test_an_hsm_keeps_its_slot_and_calls_no_api_unless_asked(token: hsm.Hsm, account: Account) -> None:
     def run(*options: str, **variables: str) -> str:
         command = ["pkcs11-tool", "--module", token.module, *options]
@@ -460,6 +476,7 @@ def test_an_hsm_keeps_its_slot_and_calls_no_api_unless_asked(token: hsm.Hsm, acc
     assert len(account.events("--principal ci")) == 4, "only the last run lists the keys"
 
 
+@pytest.mark.long
 def test_a_missing_server_or_certificate_file_is_explained(account: Account) -> None:
     with pytest.raises(CryptokiError, match="C_Initialize"):
         Program(account, {})

@@ -58,7 +58,7 @@ def write_release(folder: pathlib.Path) -> None:
     (folder / "content/root.img").write_bytes(os.urandom(16384))
 
 
-@pytest.mark.parametrize("spec", ["RSA_2048", "ECC_NIST_P256"])
+@pytest.mark.parametrize("spec", ["RSA_2048", pytest.param("ECC_NIST_P256", marks=pytest.mark.long)])
 def test_each_program_signs_and_the_audit_log_names_its_user(account: Account, spec: str) -> None:
     create, ssh, openssl, others, audit = blocks(PAGE)
     write_release(account.folder)
@@ -96,6 +96,7 @@ def test_each_program_signs_and_the_audit_log_names_its_user(account: Account, s
     assert not account.signers("other")
 
 
+@pytest.mark.long
 def test_three_commands_sign_without_any_setting_but_credentials(account: Account) -> None:
     own = pathlib.Path("/etc/strongroom/pkcs11.toml")
     if own.exists() and "[[cluster]]" in own.read_text():
@@ -113,6 +114,7 @@ def test_three_commands_sign_without_any_setting_but_credentials(account: Accoun
 
 
 @pytest.mark.parametrize("spec", ["ECC_NIST_P256", "RSA_2048"])
+@pytest.mark.long
 def test_forked_workers_of_nginx_sign_until_access_is_revoked(account: Account, spec: str) -> None:
     folder, [port] = account.folder, free_ports(1)
     account.key("web", spec)

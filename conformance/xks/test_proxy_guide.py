@@ -75,6 +75,7 @@ def succeeds(guide: Guide) -> bool:
     return True
 
 
+@pytest.mark.long
 def test_kms_uses_the_key_and_the_proxy_records_its_caller(guide: Guide) -> None:
     kms, data, context = guide.connect("kms"), os.urandom(4096), {"purpose": "test"}
     encrypted = kms.encrypt(KeyId=guide.key, Plaintext=data, EncryptionContext=context)
@@ -87,6 +88,7 @@ def test_kms_uses_the_key_and_the_proxy_records_its_caller(guide: Guide) -> None
     assert f"arn:aws:iam::{ACCOUNT}:root" in guide.shell.run(block(PAGE, "audit list"), CONFIG="server.toml")
 
 
+@pytest.mark.long
 def test_objects_and_secrets_are_unreadable_while_access_is_ended(guide: Guide) -> None:
     s3, secrets, proxy = guide.connect("s3"), guide.connect("secretsmanager"), guide.proxy
     s3.create_bucket(Bucket="held")

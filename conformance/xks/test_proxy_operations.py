@@ -201,6 +201,7 @@ def test_a_touched_password_file_keeps_the_login(server: ProxyServer) -> None:
         wait_for(client)
 
 
+@pytest.mark.long
 def test_a_cluster_from_a_backup_decrypts(server: ProxyServer) -> None:
     client = start(server, "restored")
     key = server.new_key(user="restored")
