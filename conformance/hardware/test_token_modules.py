@@ -133,6 +133,7 @@ def test_stopping_lets_a_running_call_finish(faulty: FaultyToken) -> None:
     assert faulty.program.wait() == 0 and faulty.log().count("logged in") == 2
 
 
+@pytest.mark.long
 def test_an_overloaded_token_is_told_from_an_invalid_ciphertext(faulty: FaultyToken, faulty_store: Store) -> None:
     decrypt, _ = kms_reads(faulty_store.kms, faulty_store.create_key())
     # SoftHSM has the same code for a damaged ciphertext.

@@ -58,6 +58,7 @@ def test_an_extended_pcr_keeps_the_server_sealed_until_the_next_boot(server: Ser
     server.test("tpm")
 
 
+@pytest.mark.long
 def test_hollow_protection_causes_warnings_until_their_remedies_are_applied(server: Server, tpm: Swtpm) -> None:
     tpm.extend(4)
     (tpm.folder / "separator").write_bytes(bytes(4))

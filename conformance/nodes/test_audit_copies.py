@@ -4,6 +4,7 @@ import pathlib
 import shutil
 import time
 
+import pytest
 from audit_history import (
     History,
     accept_gap,
@@ -18,6 +19,7 @@ from audit_history import (
 from cluster import until
 
 
+@pytest.mark.long
 def test_the_history_outlives_every_node_that_wrote_it(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         leader, [follower] = nodes.leader(), nodes.followers()

@@ -18,6 +18,7 @@ def shorten_segment(log: pathlib.Path) -> None:
     os.truncate(segment, segment.stat().st_size // 2)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("harm", [remove_folder, pytest.param(shorten_segment, marks=pytest.mark.long)])
 def test_the_copies_fill_the_log_of_a_running_node(folder: pathlib.Path, harm: Callable[[pathlib.Path], None]) -> None:
     with cluster(folder, "ab") as nodes:

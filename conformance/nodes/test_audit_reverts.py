@@ -134,6 +134,7 @@ def test_calls_that_only_the_trail_has_are_a_gap(folder: pathlib.Path) -> None:
         history.check_trail(holder)
 
 
+@pytest.mark.long
 def test_a_replacement_does_not_hide_an_edited_record(folder: pathlib.Path) -> None:
     with cluster(folder, "ab") as nodes:
         holder, node = nodes

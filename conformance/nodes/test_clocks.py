@@ -91,6 +91,7 @@ def test_material_expires_on_time_after_a_long_stop(nodes: Nodes, server: Node, 
     assert kms.decrypt(CiphertextBlob=blob)["Plaintext"] == b"a"
 
 
+@pytest.mark.long
 def test_an_operator_confirms_the_clock_after_a_long_stop(nodes: Nodes, server: Node, clock: MovedClock) -> None:
     nodes.admit(server)
     kms = server.connect("kms")

@@ -4,11 +4,13 @@ import datetime
 import json
 import pathlib
 
+import pytest
 from etcd import Authority
 from journal_site import wait
 from nodes import running
 
 
+@pytest.mark.long
 def test_it_is_not_ready_while_another_node_can_serve(folder: pathlib.Path) -> None:
     with running(folder, "ab") as nodes:
         valid, expired = nodes

@@ -168,6 +168,7 @@ def test_an_approved_token_works_once(nodes: Nodes, zones: Zones) -> None:
         there.refused(sign)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("two_admins")
 def test_a_request_works_once_on_any_node_and_its_approvers_are_logged(nodes: Nodes, zones: Zones) -> None:
     follower, leader = zones.remote(nodes.followers()[0]), zones.remote(nodes.leader())

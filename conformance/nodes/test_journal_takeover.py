@@ -14,6 +14,7 @@ def site(folder: pathlib.Path) -> Iterator[Site]:
         yield site
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("missed", [pytest.param(1, marks=pytest.mark.long), 2])
 def test_a_node_that_abandons_etcd_gets_the_keys_that_it_missed(site: Site, missed: int) -> None:
     """The last key may be only an intent, which the node commits without catching up."""

@@ -84,6 +84,7 @@ def test_no_node_denies_a_connection_that_another_has_reported(nodes: Nodes) -> 
     assert lagging_kms.encrypt(KeyId=key, Plaintext=b"text")["KeyId"] == key
 
 
+@pytest.mark.long
 def test_no_node_rejects_what_another_has_encrypted_during_a_rotation(nodes: Nodes) -> None:
     _, token = add_vault_user(nodes, "shop")
     current, _, lagging = nodes

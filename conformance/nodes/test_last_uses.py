@@ -18,6 +18,7 @@ def site(folder: pathlib.Path) -> Iterator[Site]:
         yield site
 
 
+@pytest.mark.long
 def test_a_single_server_keeps_them_across_a_crash_a_stop_and_a_restore(site: Site) -> None:
     node = site.begin(site.single("a"))
     live, unused = Application(node, "live"), Application(node, "unused")
@@ -40,6 +41,7 @@ def test_a_single_server_keeps_them_across_a_crash_a_stop_and_a_restore(site: Si
     assert live.last_uses(restored) == expected and not any(unused.last_uses(restored))
 
 
+@pytest.mark.long
 def test_a_cluster_keeps_the_uses_and_explains_the_denials_of_a_lost_node(site: Site) -> None:
     site.etcd.start()
     site.grow("abc")

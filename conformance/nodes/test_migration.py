@@ -64,6 +64,7 @@ def kill_after_backup(node: Node, seconds: float) -> None:
     node.kill()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["server", pytest.param("etcd", marks=pytest.mark.long)])
 @pytest.mark.parametrize("commit", [PLAIN, *LONG])
 def test_kills_lose_nothing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str, kind: str) -> None:
@@ -81,6 +82,7 @@ def test_kills_lose_nothing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commi
     until(lambda: node.command("audit", "list", "--operation", "FinalizeUpgrade", "--json"), lambda it: '"4"' in it)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("commit", [PLAIN, *LONG])
 def test_the_backup_restores_and_lasts_until_finalizing(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str

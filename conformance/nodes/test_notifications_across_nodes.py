@@ -61,6 +61,7 @@ def test_messages_arrive_once_after_an_outage_and_the_loss_of_the_leader(folder:
             assert len(accepted(webhook, Name="value_read")) == len(accepted(webhook, Name="resource_opened")) == 1
 
 
+@pytest.mark.long
 def test_a_broken_backup_folder_and_a_sealed_restart_outlast_the_leader(folder: pathlib.Path) -> None:
     with troubles.running(folder) as site:
         broken, former = site.across_election(site.break_backup_folder)

@@ -85,7 +85,7 @@ def test_the_first_use_of_a_managed_key_creates_one_key_for_all_nodes(nodes: Nod
 @pytest.mark.parametrize(
     ("revoke", "code"),
     [
-        (User.disable_key, "DisabledException"),
+        pytest.param(User.disable_key, "DisabledException", marks=pytest.mark.long),
         pytest.param(User.delete_policy, "AccessDeniedException", marks=pytest.mark.long),
         (User.deny_in_key_policy, "AccessDeniedException"),
         (User.delete_access_key, "UnrecognizedClientException"),
@@ -131,6 +131,7 @@ def test_one_mfa_code_at_three_nodes_counts_once(nodes: Nodes) -> None:
     assert sorted(outcomes) == ["AccessDenied", "AccessDenied", "Success"]
 
 
+@pytest.mark.long
 def test_lookup_events_finds_each_event_of_every_node_once(nodes: Nodes) -> None:
     created = nodes.followers()[0].connect("kms").create_key()
     key = created["KeyMetadata"]["Arn"]
@@ -152,6 +153,7 @@ def test_lookup_events_finds_each_event_of_every_node_once(nodes: Nodes) -> None
     assert times == sorted(times, reverse=True)
 
 
+@pytest.mark.long
 def test_metrics_and_last_use_cover_all_nodes(nodes: Nodes) -> None:
     key = nodes.all[0].connect("kms").create_key()["KeyMetadata"]["Arn"]
     for count, node in enumerate(nodes, 1):

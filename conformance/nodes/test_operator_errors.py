@@ -86,6 +86,7 @@ def test_an_expired_certificate_is_named_and_can_be_renewed_without_a_restart(no
     assert decrypts(node, blob)
 
 
+@pytest.mark.long
 def test_an_invitation_works_once(nodes: Nodes) -> None:
     nodes.grow("a")
     invitation = nodes.invite(nodes.all[0])

@@ -86,6 +86,7 @@ def new_bucket(s3: Client) -> str:
     return name
 
 
+@pytest.mark.long
 def test_one_upload_goes_through_three_gateways(gateways: list[Client]) -> None:
     target = {"Bucket": new_bucket(gateways[2]), "Key": "large"}
     upload = target | {"UploadId": gateways[1].create_multipart_upload(**target)["UploadId"]}

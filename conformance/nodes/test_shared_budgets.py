@@ -61,6 +61,7 @@ def admits_by_eviction(node: Node, table: str, connections: int, addresses: int)
     return metric(node, "refused_connections_total") > before
 
 
+@pytest.mark.long
 def test_a_newcomer_gets_into_a_full_listener(node: Node) -> None:
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
@@ -68,6 +69,7 @@ def test_a_newcomer_gets_into_a_full_listener(node: Node) -> None:
         until(partial(admits_by_eviction, node, *listener), bool)
 
 
+@pytest.mark.long
 def test_a_replaced_connection_finishes_its_request(node: Node) -> None:
     port = int(node.endpoint.rpartition(":")[2])
     head = b"POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: TrentService.ListKeys\r\nContent-Length: 2\r\n"

@@ -32,14 +32,13 @@ from stored_access import (
 from stored_checks import check_audit_log, check_reads
 from stored_services import site
 
-# Every change opens a folder of each stored version, the newest journal, and the backups and snapshots of these
-# commits. `restore/test_stored_journal.py` opens the journals of the other versions.
+# Every change opens a folder of stored version 3, the newest journal, and the snapshots of these commits.
+# `restore/test_stored_journal.py` opens the journals of the other versions.
 QUICK_COMMITS = {"56d01280"}
 COMMITS = [pytest.param(commit, marks=() if commit in QUICK_COMMITS else pytest.mark.long) for commit in VERSIONS]
 NEWEST_OF_VERSION = {version: commit for commit, version in VERSIONS.items()}
-ONE_PER_VERSION = [
-    pytest.param(commit, marks=() if commit == NEWEST_OF_VERSION[version] else pytest.mark.long)
-    for commit, version in VERSIONS.items()
+FOLDERS = [
+    pytest.param(commit, marks=() if commit == NEWEST_OF_VERSION[3] else pytest.mark.long) for commit in VERSIONS
 ]
 NEWEST = NEWEST_OF_VERSION[max(NEWEST_OF_VERSION)]
 NEWEST_ONLY = {commit: pytest.param(commit, marks=() if commit == NEWEST else pytest.mark.long) for commit in VERSIONS}
@@ -51,7 +50,7 @@ def nodes(folder: pathlib.Path) -> Iterator[Nodes]:
         yield nodes
 
 
-@pytest.mark.parametrize("commit", ONE_PER_VERSION)
+@pytest.mark.parametrize("commit", FOLDERS)
 def test_a_folder_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
     api = stored.open()
@@ -80,6 +79,7 @@ def test_stored_permissions_can_be_revoked_and_shared_and_still_end(
     assert readable(api, "dave") == {OWN, OF_GROUP}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("commit", COMMITS)
 def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)

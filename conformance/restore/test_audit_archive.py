@@ -117,6 +117,7 @@ def wait_for_archive(site: Site, node: Node) -> None:
     wait(node, lambda: any(has_end(piece) and is_stated(piece) for piece in archived(site)))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("site", "names"),
     [
@@ -163,6 +164,7 @@ def test_a_second_recovery_has_the_logs_of_both_earlier_servers(site: Site) -> N
     assert_history(recovered(site, "c"), key, requests)
 
 
+@pytest.mark.long
 def test_an_altered_copy_is_a_gap_and_never_a_record(site: Site) -> None:
     main = site.begin(site.single("a"))
     requests = call(main, key := new_key(main))
@@ -371,6 +373,7 @@ def test_pruning_reaches_the_target(site: Site) -> None:
     until(lambda: verify(node), lambda printed: printed.endswith("intact\n"))
 
 
+@pytest.mark.long
 def test_a_standby_s_calls_reach_every_reader_once_also_after_its_promotion(site: Site) -> None:
     (site.folder / "trails/audit").mkdir(parents=True)
     messages = site.enter_context(syslog(site.folder / "syslog"))

@@ -51,6 +51,7 @@ def test_a_restore_does_not_take_the_position_of_an_earlier_restore(site: Site, 
     wait_for_gap(second, FORMER_LOG)
 
 
+@pytest.mark.long
 def test_a_second_catch_up_keeps_the_log_that_the_first_replaced(site: Site, main: Node) -> None:
     history, copy = History(main), site.single("b")
     main.stop()

@@ -93,6 +93,7 @@ def segments_in(archive: pathlib.Path) -> set[pathlib.Path]:
     return {path.relative_to(archive) for path in archive.glob("*/*.segment")}
 
 
+@pytest.mark.long
 def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     server = Server(site, monkeypatch, disk_mib=128)
     node = server.node
@@ -133,6 +134,7 @@ def test_evicted_segments_are_searched_verified_and_backed_up(site: Site, monkey
     assert attempt(node, "audit", "verify")[0] == 2
 
 
+@pytest.mark.long
 def test_a_segment_without_a_copy_is_never_evicted(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     server = Server(site, monkeypatch, disk_mib=128)
     with site.outage():

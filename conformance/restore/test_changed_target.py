@@ -66,6 +66,7 @@ def test_a_former_place_in_the_same_store_names_the_new_one(site: Site, store_po
     assert keys(site.restored("c")) == {key}
 
 
+@pytest.mark.long
 def test_a_bucket_is_reached_by_its_own_host_name(site: Site, store_port: int) -> None:
     site.use_bucket(store_port)
     main = site.single("a", addressing="virtual")

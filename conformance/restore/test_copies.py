@@ -29,6 +29,7 @@ from snapshots import add_unjournaled_key, revert, take_snapshot
 from standbys import create_standby, promote
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("site", "is_running"), [pytest.param("bucket", True, marks=pytest.mark.long), ("folder", False)], indirect=["site"]
 )
@@ -444,7 +445,7 @@ def test_a_clone_that_looks_like_a_reboot_is_stopped_by_the_answer_of_its_origin
     assert {new_key(main)} == keys(site.restored("b"))
 
 
-@pytest.mark.parametrize("mode", ["required", "off"])
+@pytest.mark.parametrize("mode", [pytest.param("required", marks=pytest.mark.long), "off"])
 def test_a_moved_server_begins_a_history_and_destroys_nothing_until_it_is_resumed(site: Site, mode: str) -> None:
     (main := site.begin(site.single("a", journal=mode))).stop()
     moved, before = copy_of(site, main, journal=mode), contents(site.target)

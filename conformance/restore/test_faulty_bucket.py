@@ -48,6 +48,7 @@ def test_a_key_is_copied_despite_each_fault_of_its_upload(site: Site, proxy: Fau
     assert keys(site.restored("b")) == created
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("suffix", [pytest.param(".backup", marks=pytest.mark.long), ".journal"])
 @pytest.mark.parametrize("status", ["403", pytest.param("500", marks=pytest.mark.long)])
 def test_an_unreadable_object_is_bridged(site: Site, proxy: FaultyProxy, suffix: str, status: str) -> None:
@@ -80,6 +81,7 @@ def test_an_archived_backup_keeps_its_journal_files(site: Site, proxy: FaultyPro
     main.command("backup", "verify")
 
 
+@pytest.mark.long
 def test_a_burst_of_large_secrets_throttles_only_its_account(site: Site, proxy: FaultyProxy) -> None:
     main = site.begin(site.single("a"))
     other = main.connect("kms", credentials_in(main.command("account", "create", "--id", "444455556666")))

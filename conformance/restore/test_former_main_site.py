@@ -66,6 +66,7 @@ def test_it_gets_no_client_without_its_target_and_answers_none_with_it(site: Sit
         assert_superseded(main, key)
 
 
+@pytest.mark.long
 def test_it_serves_while_nothing_else_answers_and_is_ready_once_it_has_compared(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext, standby = encrypt(main, new_key(main)), serving(site)

@@ -88,6 +88,7 @@ def test_a_held_copy_leaves_the_journal_alone_and_a_resumed_one_has_its_own_jour
     assert keys(copy) == {first, second}
 
 
+@pytest.mark.long
 def test_the_journal_continues_after_a_stop_and_after_a_crash(site: Site) -> None:
     main = site.begin(site.single("a"))
     stopped, crashed = new_key(main), new_key(main)

@@ -36,6 +36,7 @@ def stopped_after_one_encryption(site: Site) -> tuple[Node, str]:
     return main, key
 
 
+@pytest.mark.long
 def test_request_metrics_outlast_a_restart_without_entering_the_journal(site: Site) -> None:
     main = site.begin(site.single("a", journal="off"))
     key = new_key(main)
@@ -70,6 +71,7 @@ def test_a_damaged_metric_store_is_reported_and_stops_nothing(site: Site) -> Non
     main.ends("job_failing")
 
 
+@pytest.mark.long
 def test_metrics_return_from_a_manual_backup_and_from_the_base_of_a_journal(site: Site) -> None:
     main, key = stopped_after_one_encryption(site)
     main.command("backup", "create", "saved")

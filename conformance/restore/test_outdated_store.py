@@ -276,6 +276,7 @@ def test_keeping_a_reverted_store_without_its_target_reports_the_gap_in_the_audi
     assert main.command("audit", "list").count("ReplaceAuditLog") == 1
 
 
+@pytest.mark.long
 def test_the_guide_moves_a_server_to_a_bigger_disk(site: Site) -> None:
     main = site.single("a", folder="home/backups")
     home, disk = main.folder / "home", main.folder / "disk"

@@ -29,6 +29,7 @@ def contents(folder: pathlib.Path) -> dict[pathlib.Path, bytes]:
     return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file()}
 
 
+@pytest.mark.long
 def test_a_server_is_recovered_twice_without_naming_a_journal(site: Site) -> None:
     node, ciphertexts = site.begin(site.single("a")), []
     for _ in range(2):
@@ -91,6 +92,7 @@ def test_bad_input_changes_nothing_and_the_command_can_run_again(
     assert_in_service(node, ciphertext)
 
 
+@pytest.mark.long
 def test_a_recovery_of_the_past_lists_what_it_discards(site: Site) -> None:
     node = site.begin(site.single("a"))
     earlier = new_key(node)
@@ -182,6 +184,7 @@ def test_a_repeated_recovery_does_not_vouch_for_an_earlier_resume(site: Site) ->
     assert "losses cannot be listed again" in recover(other, *first).partition("keys may be missing")[2]
 
 
+@pytest.mark.long
 def test_an_unreadable_history_hides_no_other(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)
@@ -206,6 +209,7 @@ def spoil(file: pathlib.Path, flaw: str) -> None:
             file.parent.symlink_to(file.parent.name)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("flaw", ["empty", pytest.param("unreadable", marks=pytest.mark.long)])
 def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) -> None:
     node = site.begin(site.single("a"))
@@ -286,6 +290,7 @@ def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site, t
     assert new_key(standby) in keys(standby)
 
 
+@pytest.mark.long
 def test_a_wholly_unreadable_journal_is_not_called_a_conflict(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)

@@ -67,6 +67,7 @@ def test_the_fire_and_the_way_back(site: Site) -> None:
     assert_decrypts(main, *ciphertexts, encrypt(main, new_key(main)))
 
 
+@pytest.mark.long
 def test_a_drill_on_a_copy_of_the_target_leaves_the_main_server_alone(site: Site) -> None:
     main = site.begin(site.single("a"))
     ciphertext = encrypt(main, new_key(main))

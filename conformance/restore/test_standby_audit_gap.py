@@ -1,9 +1,11 @@
 """A standby cannot replace its audit log, so it reports a lost segment by itself."""
 
+import pytest
 from journal_site import Site, encrypt, new_key
 from second_site import serving
 
 
+@pytest.mark.long
 def test_a_serving_standby_reports_a_lost_segment_until_it_is_accepted(site: Site) -> None:
     main = site.begin(site.single("a"))
     key, standby = new_key(main), serving(site)

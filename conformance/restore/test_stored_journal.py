@@ -16,10 +16,13 @@ Stage = tuple[Node, dict[str, Any]]
 
 # Version 0.4.0 had no branches.
 COMMITS = {"e282cf23": STAGES[:2], "c308656c": STAGES, "7b65f540": STAGES, "2d3c8a6d": STAGES}
-# Every change opens one unconfirmed branch, and each last stage, whose target has the histories of the earlier ones.
+# Every change opens one unconfirmed branch. The target of a last stage has the histories of the earlier ones.
 LONG = {f"{commit}-{name}" for commit, names in COMMITS.items() for name in names[:-1]} - {"c308656c-branched"}
 NAMES = [f"{commit}-{name}" for commit, names in COMMITS.items() for name in names]
 ALL = [pytest.param(name, id=name, marks=pytest.mark.long if name in LONG else ()) for name in NAMES]
+# Every change restores the journals of stored versions 2 and 3. `nodes/test_stored_release.py` has the newest.
+QUICK_RESTORES = {"e282cf23-resumed", "7b65f540-confirmed"}
+RESTORED = [pytest.param(name, id=name, marks=() if name in QUICK_RESTORES else pytest.mark.long) for name in NAMES]
 UNCONFIRMED = [stage for stage in ALL if str(stage.id).endswith("-branched")]
 
 
@@ -57,6 +60,7 @@ def check_continues(node: Node, known: dict[str, Any]) -> str:
     return name
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("stage", [stage for stage in ALL if stage not in UNCONFIRMED], indirect=True)
 def test_an_upgraded_server_is_not_held_and_continues_its_journal(stage: Stage) -> None:
     node, known = stage
@@ -85,7 +89,7 @@ def test_an_upgrade_does_not_confirm_a_branch(stage: Stage) -> None:
     assert check_continues(node, known) == known["journal"]
 
 
-@pytest.mark.parametrize("stage", ALL, indirect=True)
+@pytest.mark.parametrize("stage", RESTORED, indirect=True)
 def test_a_journal_restores_and_resumes(stage: Stage) -> None:
     node, known = stage
     node.data.rename(node.folder / "lost")

@@ -145,6 +145,7 @@ def test_a_damaged_journal_keeps_a_reverted_server_closed(site: Site, is_repaire
     wait(main, lambda: not main.status()["restrictions"])
 
 
+@pytest.mark.long
 def test_a_healthy_standby_is_not_reported_as_sealed(site: Site) -> None:
     main = site.begin(site.single("a"))
     standby = create_standby(site.single("b"))

@@ -9,6 +9,7 @@ from journal_site import Site, destroy, keys, new_key, wait, wait_for_copy
 from recovering import lost, recover
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_readable", [True, pytest.param(False, marks=pytest.mark.long)])
 def test_a_bad_file_is_reported_and_bridged(site: Site, is_readable: bool) -> None:
     main = site.begin(site.single("a"))
@@ -67,6 +68,7 @@ def test_list_and_status_create_no_backup_but_paths_do(site: Site) -> None:
     assert "restorable 2" in main.command("backup", "list")
 
 
+@pytest.mark.long
 def test_deleted_keys_and_secrets_are_listed_with_a_backup_that_has_them(site: Site) -> None:
     node = site.begin(site.single("a", journal="off", interval="1s", keep=2))
     kept, secrets = new_key(node), node.connect("secretsmanager")
@@ -87,6 +89,7 @@ def test_deleted_keys_and_secrets_are_listed_with_a_backup_that_has_them(site: S
     assert secret in printed and key not in printed
 
 
+@pytest.mark.long
 def test_a_secret_that_no_backup_has_is_listed_with_its_journal_file(site: Site) -> None:
     node = site.begin(site.single("a"))
     secrets = node.connect("secretsmanager")
@@ -100,6 +103,7 @@ def test_a_secret_that_no_backup_has_is_listed_with_its_journal_file(site: Site)
     assert secrets.get_secret_value(SecretId=arn)["SecretString"] == "last"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("site", ["folder", pytest.param("bucket", marks=pytest.mark.long)], indirect=True)
 def test_a_scheduled_backup_is_verified_by_its_name(site: Site) -> None:
     node = site.begin(site.single("a"))

@@ -300,7 +300,7 @@ def test_retention_removes_the_former_history_only_after_the_confirmation(site: 
     assert keys(site.restored("b")) == {key}
 
 
-@pytest.mark.parametrize("mode", ["required", "off"])
+@pytest.mark.parametrize("mode", [pytest.param("required", marks=pytest.mark.long), "off"])
 def test_a_confirmation_postpones_the_deletions_that_are_due(
     site: Site, mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -351,6 +351,7 @@ def test_a_snapshot_from_before_the_journal_notices_an_emptied_target(site: Site
     changes.recover(main)
 
 
+@pytest.mark.long
 def test_the_keys_of_three_branches_can_be_united(site: Site) -> None:
     main = site.begin(site.single("a"))
     take_snapshot(main)

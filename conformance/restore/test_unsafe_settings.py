@@ -18,6 +18,7 @@ def restart_accepting(node: Node, *names: str) -> None:
     node.start()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ACCEPTED_CONDITIONS)
 def test_every_report_has_the_condition_until_it_is_accepted(site: Site, store_port: int, name: str) -> None:
     if name == "no_journal":
@@ -40,6 +41,7 @@ def test_every_report_has_the_condition_until_it_is_accepted(site: Site, store_p
     assert_healthy(node)
 
 
+@pytest.mark.long
 def test_a_journal_on_another_disk_needs_no_acceptance(site: Site) -> None:
     with other_disk() as disk:
         node = site.single("a", folder=str(disk))

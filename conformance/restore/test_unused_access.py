@@ -2,6 +2,7 @@
 
 import datetime
 
+import pytest
 from access_api import AccessApi
 from cluster import until
 from journal_site import Site
@@ -10,6 +11,7 @@ from second_site import serving
 from standbys import promote
 
 
+@pytest.mark.long
 def test_a_permission_that_is_used_only_at_the_other_site_gets_no_advice(site: Site) -> None:
     main = site.begin(site.single("a"))
     iam, secrets = main.connect("iam"), main.connect("secretsmanager")
