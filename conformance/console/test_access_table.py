@@ -36,6 +36,7 @@ def removals(scope: Locator) -> Locator:
     return scope.get_by_role("button", name="Remove")
 
 
+@pytest.mark.long
 def test_a_key_has_one_table_with_every_route(console: Console, example: Example) -> None:
     console.sign_in(example.root, f"keys/{example.orders}?tab=access")
     expect(console.page.get_by_role("tabpanel").get_by_role("heading", level=2)).to_have_text([TABLE, "Who used it"])
@@ -88,6 +89,7 @@ def test_a_failure_is_no_empty_table(console: Console, account: Account) -> None
     expect(console.main).to_contain_text("No matches")
 
 
+@pytest.mark.long
 def test_single_operations_and_conditional_grants_count_as_access(console: Console, account: Account) -> None:
     key = account.key("orders")
     account.user("mover", allow("kms:ReEncryptFrom"))
@@ -120,6 +122,7 @@ def test_principals_that_are_not_evaluated_are_still_listed(console: Console, ac
     assert console.alert.count() == 0
 
 
+@pytest.mark.long
 def test_a_role_s_permission_is_removed_only_in_the_role_s_row(console: Console, account: Account) -> None:
     account.client("secretsmanager").create_secret(Name="database", SecretString="x")
     partner = Account(account.server)

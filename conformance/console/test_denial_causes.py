@@ -110,6 +110,7 @@ def test_the_console_and_the_commands_say_that_a_share_has_ended_or_is_elsewhere
     check_accessible(console)
 
 
+@pytest.mark.long
 def test_the_answer_names_an_expiry_a_missing_level_and_a_restriction(account: Account, lead: AccessApi) -> None:
     erin = account.user("erin")
     change(lead, "AllowAccess", "erin", "secret", "shop/db", DurationSeconds=1)
@@ -180,6 +181,7 @@ def test_nothing_is_revealed_about_what_was_never_shared_with_the_person(account
         assert why_unreadable(account, people[name]) == unknown, name
 
 
+@pytest.mark.long
 def test_an_ended_session_says_to_sign_in_again(console: Console, account: Account) -> None:
     erin = account.user("erin")
     session = account.client("sts", erin).get_session_token()["Credentials"]

@@ -158,6 +158,7 @@ def test_a_name_with_too_many_keys_is_incomplete(server: ConsoleServer, account:
     server.run(server.program, "audit", "list", "--key=hourly", "--data=data", "--output=hourly", status=1)
 
 
+@pytest.mark.long
 def test_a_name_that_is_not_logged_differs_from_one_without_matching_events(events: NamedEvents) -> None:
     for source in ([], [LOCAL]):
         assert "No call in this log has used this name" in events.export(*source, "--key=signing-label")[1]
@@ -175,6 +176,7 @@ def test_a_principal_without_calls_differs_from_one_without_matching_events(even
             assert events.export(*source, "--principal", name, "--operation=Sign") == (set(), "")
 
 
+@pytest.mark.long
 def test_a_foreign_caller_is_found_by_its_account(server: ConsoleServer, account: Account) -> None:
     events, bob = NamedEvents(Account(server)), account.user("bob", allow("kms:Encrypt"))
     owner = events.account
@@ -211,6 +213,7 @@ def test_a_revocation_is_found_by_its_serial_and_its_certificate_only(account: A
             assert events.export(*source, "--key", name, "--operation=RevokeCertificate") == (requests, ""), name
 
 
+@pytest.mark.long
 def test_a_period_includes_the_second_that_an_event_shows(server: ConsoleServer, account: Account) -> None:
     events = NamedEvents(account)
     events.client("kms").list_aliases()
@@ -219,6 +222,7 @@ def test_a_period_includes_the_second_that_an_event_shows(server: ConsoleServer,
         assert events.export(*source, "--from", event["eventTime"], "--to", event["eventTime"])[0] == {*events.requests}
 
 
+@pytest.mark.long
 def test_only_the_data_folder_knows_the_history_of_a_foreign_alias(server: ConsoleServer, account: Account) -> None:
     events = NamedEvents(Account(server))
     account.key("shared", Policy=policy(allow("kms:*", Principal={"AWS": [account.id, events.account.id]})))

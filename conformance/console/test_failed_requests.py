@@ -10,6 +10,8 @@ from console_views import VIEWS
 from deployment import eventually
 from playwright.sync_api import Browser, expect
 
+pytestmark = pytest.mark.long
+
 # These calls only add an alias, a key's state or suggestions, or decide what is offered.
 OPTIONAL = {
     "cloudhsm:DescribeClusters",
@@ -70,7 +72,6 @@ def visit(console: Console, address: str, failing: str | None = None) -> set[str
     return set(console.page.evaluate("[...watch.claims]"))
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("name", VIEWS)
 def test_each_call_of_a_view_can_hang_and_fail(administrator: Console, example: Example, name: str) -> None:
     page, address = administrator.page, VIEWS[name].of(example)
@@ -114,7 +115,6 @@ def test_a_hanging_request_shows_progress_until_its_deadline_and_retry_works(
     expect(console.alert).to_have_count(0)
 
 
-@pytest.mark.long
 def test_a_colleague_s_home_does_not_lose_the_shares(console: Console, account: Account) -> None:
     colleague = account.user("erin")
     account.key("shop")
@@ -128,7 +128,6 @@ def test_a_colleague_s_home_does_not_lose_the_shares(console: Console, account: 
     expect(console.rows("Shared with you")).to_contain_text(["shop"])
 
 
-@pytest.mark.long
 def test_retry_loads_a_module_that_has_failed(console: Console, account: Account) -> None:
     console.sign_in(account.root)
     # Chromium would log a failed download, so the module arrives but imports one that cannot be resolved.

@@ -13,6 +13,8 @@ from console_page import check_accessible_in_light_and_dark_and_narrow as check_
 from console_server import Account, allow
 from playwright.sync_api import Locator, expect
 
+pytestmark = pytest.mark.long
+
 CONDITIONS_MAX = 100
 OMISSION = """async (count) => {
   const { omissionNotice } = await import("/views/monitoring/health.js");
@@ -28,7 +30,6 @@ def all_clear(console: Console) -> list[str]:
     return console.main.locator(".status.success").all_inner_texts()
 
 
-@pytest.mark.long
 def test_each_entry_leads_to_its_remedy(console: Console, account: Account) -> None:
     account.kms.schedule_key_deletion(KeyId=account.key("later"))
     account.kms.schedule_key_deletion(KeyId=account.key("sooner", Description=MARKUP), PendingWindowInDays=7)
@@ -82,7 +83,6 @@ def test_an_unreadable_section_is_never_all_clear(console: Console, account: Acc
     check_accessible(console)
 
 
-@pytest.mark.long
 def test_the_earliest_deletion_is_first_among_many_and_no_other_key_is_listed(
     console: Console, account: Account
 ) -> None:
@@ -109,7 +109,6 @@ def test_the_earliest_deletion_is_first_among_many_and_no_other_key_is_listed(
     assert account.access.search_events(Outcome="denied")["Events"] == []
 
 
-@pytest.mark.long
 def test_a_list_of_conditions_says_if_it_may_be_cut_off(console: Console) -> None:
     assert console.page.evaluate(OMISSION, CONDITIONS_MAX - 1) == ""
     assert "only the first 100" in console.page.evaluate(OMISSION, CONDITIONS_MAX)

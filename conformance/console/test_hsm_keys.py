@@ -22,6 +22,8 @@ from console_page import Console, check_accessible_in_light_and_dark_and_narrow,
 from console_server import DEVELOPMENT_ACCOUNT, Account, Json, allow
 from playwright.sync_api import Browser, expect
 
+pytestmark = pytest.mark.long
+
 ALICE = {"CLOUDHSM_ROLE": "crypto-user", "CLOUDHSM_PIN": f"alice:{PASSWORD}"}
 LABEL = "release"
 HOSTILE = f"=1+1{MARKUP}"
@@ -149,7 +151,6 @@ def test_the_console_pages_through_the_keys_and_shows_the_gap(site: Site, page: 
     expect(page.main).to_contain_text(re.compile(f"Exported events.csv..*{note}"))
 
 
-@pytest.mark.long
 def test_the_console_sends_no_request_that_is_denied(site: Site, page: Console) -> None:
     viewer = site.account.user("viewer", allow("cloudhsm:Describe*", "cloudwatch:*"))
     page.sign_in(viewer, f"clusters/{site.cluster.id}?tab=keys")
@@ -157,7 +158,6 @@ def test_the_console_sends_no_request_that_is_denied(site: Site, page: Console) 
     assert site.account.access.search_events(Principal="viewer", Operations=["ListHsmKeys"])["Events"] == []
 
 
-@pytest.mark.long
 def test_the_console_shows_a_failure_instead_of_an_empty_list(site: Site, page: Console) -> None:
     without_hsms = Cluster(site.account.server)
     try:

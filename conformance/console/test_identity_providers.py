@@ -7,10 +7,13 @@ from pathlib import Path
 import console_server
 import identity_provider
 import mock_issuer
+import pytest
 from console_page import opened
 from console_server import Account, ConsoleServer, allow
 from pages import ROOT
 from playwright.sync_api import Browser, expect
+
+pytestmark = pytest.mark.long
 
 SUPPORT = ROOT / "conformance/support"
 

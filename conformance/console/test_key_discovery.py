@@ -143,6 +143,7 @@ def test_each_fault_is_named_and_the_last_keys_stay(site: Site) -> None:
     assert "cannot fetch the keys" in site.log()
 
 
+@pytest.mark.long
 def test_valid_sign_ins_from_one_address_run_in_parallel(site: Site) -> None:
     sign_in = SignIn(site.server.endpoint)
     site.idle.faults["/token"] = (200, {"id_token": site.idle.token("first", sign_in.claims)})

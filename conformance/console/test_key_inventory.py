@@ -19,6 +19,8 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from playwright.sync_api import Browser, expect
 
+pytestmark = pytest.mark.long
+
 KEYS = "Customer managed keys"
 FORMULA = f'=HYPERLINK("x"),\r\n{MARKUP}'
 
@@ -37,7 +39,6 @@ def run(account: Account, caller: Json, command: str, status: int = 0) -> subpro
     return result
 
 
-@pytest.mark.long
 def test_an_auditor_counts_sorts_filters_and_exports(
     console: Console, account: Account, tmp_path: pathlib.Path
 ) -> None:

@@ -81,6 +81,7 @@ def test_the_command_shown_makes_the_same_change(console: Console, account: Acco
     expect(console.alert).to_contain_text("Someone else has changed this key")
 
 
+@pytest.mark.long
 def test_disable_shows_the_last_use_and_enable_undoes_it(console: Console, account: Account) -> None:
     key = account.key("orders")
     account.kms.encrypt(KeyId=key, Plaintext=b"x")
@@ -272,6 +273,7 @@ def test_deletion_shows_recent_use_by_any_name_first(console: Console, account: 
     expect(console.button("Enable")).to_be_visible()
 
 
+@pytest.mark.long
 def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) -> None:
     key = account.key("orders")
     console.sign_in(account.user("alice", allow("kms:DescribeKey", "kms:ScheduleKeyDeletion")), f"keys/{key}/delete")
@@ -282,6 +284,7 @@ def test_use_that_cannot_be_read_is_unknown(console: Console, account: Account) 
     expect(console.main).to_contain_text("Some resources could not be checked")
 
 
+@pytest.mark.long
 def test_deletion_names_the_resources_that_depend_on_the_key(console: Console, example: Example) -> None:
     console.sign_in(example.root, f"keys/{example.orders}/delete")
     expect(console.value("Secrets")).to_have_text("orders/database (would lose its only value)")
@@ -320,6 +323,7 @@ def test_every_state_of_a_key_shows_its_dependents_and_each_service(console: Con
         check()
 
 
+@pytest.mark.long
 def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_checked(
     console: Console, account: Account
 ) -> None:
@@ -345,6 +349,7 @@ def test_deletion_tells_which_secrets_would_lose_a_version_and_which_were_not_ch
     expect(console.value("Secrets")).to_contain_text("moved (would lose its current value)")
 
 
+@pytest.mark.long
 def test_deletion_checks_every_secret(console: Console, account: Account) -> None:
     old, secrets = account.key("old"), account.client("secretsmanager")
     for number in range(200):

@@ -116,6 +116,7 @@ def denials(account: Account) -> list[str]:
     return [json.loads(event["CloudTrailEvent"])["errorMessage"] for event in events]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "kind", [pytest.param(kind, marks=() if kind == "key user" else pytest.mark.long) for kind in PEOPLE]
 )

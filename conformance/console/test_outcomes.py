@@ -13,8 +13,9 @@ from console_server import Account, allow
 from deployment import eventually
 from playwright.sync_api import expect
 
+pytestmark = pytest.mark.long
 
-@pytest.mark.long
+
 def test_the_alarm_form_previews_real_data_and_warns_of_an_alarm_that_cannot_fire(
     console: Console, account: Account
 ) -> None:
@@ -66,7 +67,6 @@ def test_pages_follow_the_state_of_an_alarm(console: Console, account: Account) 
         expect(text).to_be_visible()
 
 
-@pytest.mark.long
 def test_the_wizard_s_summary_follows_the_edited_policy(console: Console, account: Account) -> None:
     account.user("bob")
     account.user("carol")
@@ -84,7 +84,6 @@ def test_the_wizard_s_summary_follows_the_edited_policy(console: Console, accoun
     expect(console.main).to_contain_text("only its text below shows who gets access")
 
 
-@pytest.mark.long
 def test_the_import_of_other_material_says_that_the_key_stays_unusable(
     console: Console, account: Account, tmp_path: Path
 ) -> None:
@@ -107,7 +106,6 @@ def test_the_import_of_other_material_says_that_the_key_stays_unusable(
     expect(console.main).to_contain_text("This key lacks material that it has used")
 
 
-@pytest.mark.long
 def test_resources_show_their_key_s_alias_and_that_it_is_disabled(console: Console, account: Account) -> None:
     authority = Authority.root(account.client("acm-pca"))
     [signing] = (key["KeyId"] for key in account.kms.list_keys()["Keys"])
@@ -129,7 +127,6 @@ def test_resources_show_their_key_s_alias_and_that_it_is_disabled(console: Conso
     expect(console.rows("Events")).to_contain_text(["alias/orders", "alias/root-ca"])
 
 
-@pytest.mark.long
 def test_an_export_has_the_filter_that_was_only_typed(console: Console, account: Account) -> None:
     account.key("orders")
     console.sign_in(account.root, "audit")
@@ -140,7 +137,6 @@ def test_an_export_has_the_filter_that_was_only_typed(console: Console, account:
     assert [event["eventName"] for event in events if "incomplete" not in event] == ["CreateAlias"]
 
 
-@pytest.mark.long
 def test_an_address_leads_to_its_resource(console: Console, account: Account) -> None:
     bucket, key = f"far-{account.id}", account.key("orders")
     configuration = {"LocationConstraint": "eu-west-1"}
@@ -156,7 +152,6 @@ def test_an_address_leads_to_its_resource(console: Console, account: Account) ->
         assert console.alert.count() == 0
 
 
-@pytest.mark.long
 def test_a_name_is_accepted_for_a_principal(console: Console, account: Account) -> None:
     key = account.key("orders")
     bob = account.iam.create_user(UserName="bob", Path="/staff/")["User"]["Arn"]
@@ -181,7 +176,6 @@ def test_a_name_is_accepted_for_a_principal(console: Console, account: Account) 
     expect(console.page.get_by_role("button", name="Account:")).to_contain_text("batch")
 
 
-@pytest.mark.long
 def test_an_error_names_its_field_and_a_remedy(console: Console, account: Account) -> None:
     account.client("secretsmanager").create_secret(Name="taken")
     account.key("orders")
@@ -238,7 +232,6 @@ def test_signing_out_asks_before_it_discards_an_edit(console: Console, account: 
     expect(console.heading).to_have_text("Sign in")
 
 
-@pytest.mark.long
 def test_explain_access_takes_the_name_of_a_key_secret_or_parameter(console: Console, account: Account) -> None:
     account.key("files")
     account.client("secretsmanager").create_secret(Name="shop/db", SecretString="x")
@@ -256,7 +249,6 @@ def test_explain_access_takes_the_name_of_a_key_secret_or_parameter(console: Con
         expect(console.main).not_to_contain_text("Not allowed")
 
 
-@pytest.mark.long
 def test_signing_out_asks_before_another_tab_loses_an_edit(console: Console, account: Account) -> None:
     console.sign_in(account.root, "secrets?create")
     other = console.new_tab()

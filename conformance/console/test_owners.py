@@ -59,6 +59,7 @@ def check_nothing_denied(console: Console, account: Account) -> None:
     assert account.access.search_events(Outcome="denied", Principal="lead")["Events"] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kind", "name", "level", "view", "offered"),
     [

@@ -64,6 +64,7 @@ def test_a_denied_list_is_named_and_the_other_is_shown(
     expect(console.main.get_by_role("group", name="parameter value")).to_have_text("first")
 
 
+@pytest.mark.long
 def test_create_and_edit_without_losing_the_key(console: Console, account: Account) -> None:
     ssm, name = account.client("ssm"), "/shop/password"
     keys = {alias: account.key(alias) for alias in ["orders", "theirs"]}

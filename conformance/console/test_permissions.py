@@ -93,6 +93,7 @@ def test_the_history_combines_its_filters_on_the_server(console: Console, accoun
     expect(console.main).to_contain_text("without wildcards")
 
 
+@pytest.mark.long
 def test_a_denial_shows_its_reason_to_those_who_may_decode_it(console: Console, account: Account) -> None:
     console.sign_in(account.user("alice", allow("sts:DecodeAuthorizationMessage")))
     console.click("Show reason")

@@ -173,6 +173,7 @@ def test_every_lockout_gets_the_refusal_of_the_command(console: Console, account
     refused(account.client("sts", ann).assume_role, "AccessDenied", RoleArn=role, RoleSessionName="ended")
 
 
+@pytest.mark.long
 def test_the_last_administrator_revokes_a_key_only_by_saying_that_it_has_leaked(
     console: Console, account: Account
 ) -> None:

@@ -22,6 +22,7 @@ def load(console: Console, name: str = "database") -> None:
     console.click("Load current value")
 
 
+@pytest.mark.long
 def test_create_with_the_keyboard_and_copy_one_field(console: Console, account: Account) -> None:
     secrets, keyboard = account.client("secretsmanager"), console.page.keyboard
     account.key("orders")
@@ -54,6 +55,7 @@ def test_create_with_the_keyboard_and_copy_one_field(console: Console, account: 
     check_accessible(console)
 
 
+@pytest.mark.long
 def test_an_edit_changes_only_what_was_edited(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     rest = r'"9":12345678901234567890,"pem":"a\r\n\u00e9","more":{"a": [1.0, "},"]},"":null}'

@@ -247,6 +247,7 @@ def test_a_role_s_sessions_count_as_its_use(console: Console, account: Account) 
     expect(console.rows("Events").filter(has_text="GetSecretValue")).to_contain_text("user/erin as assumed-role/batch")
 
 
+@pytest.mark.long
 def test_a_new_user_s_file_works_and_a_failure_says_what_was_done(
     console: Console, account: Account, tmp_path: Path
 ) -> None:

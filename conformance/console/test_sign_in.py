@@ -39,6 +39,7 @@ CALL = """async ([operation, input]) => {
 }"""
 
 
+@pytest.mark.long
 def test_one_click_signs_in_to_a_development_server(console: Console) -> None:
     assert console.accessibility_findings() == []
     console.button("Continue as development root").click()
@@ -49,6 +50,7 @@ def test_one_click_signs_in_to_a_development_server(console: Console) -> None:
     assert console.accessibility_findings() == []
 
 
+@pytest.mark.long
 def test_wrong_credentials_are_named_and_kept(console: Console, account: Account) -> None:
     user = account.user("alice")
     console.submit_credentials(user | {"SecretAccessKey": "wrong"})
@@ -118,6 +120,7 @@ def test_a_new_access_key_does_not_appear_on_the_sign_in_page(console: Console, 
     expect(console.dialog).to_contain_text(key["AccessKeyId"])
 
 
+@pytest.mark.long
 def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, account: Account) -> None:
     user = account.user(
         "alice", allow("iam:*"), allow("kms:*", Condition={"Bool": {"aws:MultiFactorAuthPresent": "true"}})
@@ -142,6 +145,7 @@ def test_an_mfa_code_satisfies_policies_that_require_it(console: Console, accoun
     expect(console.main).to_contain_text("No keys")
 
 
+@pytest.mark.long
 def test_switching_to_a_role_and_back(console: Console, account: Account) -> None:
     account.role("viewer", allow("kms:ListKeys"))
     console.sign_in(account.user("alice", allow("sts:AssumeRole", "iam:Get*")), "roles/viewer")
@@ -155,6 +159,7 @@ def test_switching_to_a_role_and_back(console: Console, account: Account) -> Non
     expect(console.alert).to_contain_text("user/alice is not authorized to perform: kms:ListKeys")
 
 
+@pytest.mark.long
 def test_an_openid_connect_token_signs_in(console: Console, account: Account) -> None:
     provider = {"Federated": f"arn:aws:iam::{account.id}:oidc-provider/{identity_provider.HOST}"}
     condition = {"StringEquals": {f"{identity_provider.HOST}:sub": "user:1"}}
@@ -196,6 +201,7 @@ def start_description(console: Console, credentials: Json, key: str) -> None:
     console.field("Description").fill("typed before the end")
 
 
+@pytest.mark.long
 def test_an_expired_session_keeps_the_input(console: Console, account: Account) -> None:
     key = account.key("orders")
     start_description(console, account.root, key)

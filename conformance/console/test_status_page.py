@@ -172,6 +172,7 @@ def test_a_standby_shows_its_lag_or_why_that_is_unknown(browser: Browser, site: 
         check_unknown("Sealed", "is sealed")
 
 
+@pytest.mark.long
 def test_a_tenant_learns_nothing_and_the_operator_misses_no_backup(browser: Browser, site: Site) -> None:
     server = site.single("a")
     del server.settings["backup"], server.settings["health"]

@@ -52,6 +52,7 @@ def test_an_administrator_sees_everything_and_markup_stays_text(
     assert administrator.page.title() == f"{administrator.heading.inner_text()} · Strongroom"
 
 
+@pytest.mark.long
 @typical_views_for_a_change
 def test_a_view_is_accessible(administrator: Console, example: Example, name: str) -> None:
     administrator.open(VIEWS[name].of(example))

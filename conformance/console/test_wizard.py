@@ -129,6 +129,7 @@ def test_an_invalid_policy_is_explained_and_kept(console: Console, account: Acco
     assert account.key_count() == 0
 
 
+@pytest.mark.long
 def test_a_policy_that_locks_its_author_out_returns_to_the_administrators(console: Console, account: Account) -> None:
     author = account.user("alice", allow("kms:CreateKey", "kms:CreateAlias", "iam:List*"))
     start(console, author)
@@ -143,6 +144,7 @@ def test_a_policy_that_locks_its_author_out_returns_to_the_administrators(consol
     expect(console.flash).to_contain_text("Created key orders")
 
 
+@pytest.mark.long
 def test_a_double_click_creates_one_key(console: Console, account: Account) -> None:
     start(console, account.root)
     console.click("Next")
@@ -183,6 +185,7 @@ def test_go_to_asks_before_it_discards_the_input(console: Console, account: Acco
     expect(console.value("Alias")).to_have_text("orders")
 
 
+@pytest.mark.long
 def test_a_lost_response_creates_one_key(console: Console, account: Account) -> None:
     start(console, account.root)
     to_review(console, "orders")

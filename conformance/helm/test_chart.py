@@ -45,7 +45,9 @@ def test_the_chart_has_the_version_of_the_program() -> None:
     assert (chart["version"], chart["appVersion"]) == (version, version)
 
 
-@pytest.mark.parametrize("variant", VARIANTS)
+@pytest.mark.parametrize(
+    "variant", [pytest.param(name, marks=() if name == "three-extended" else pytest.mark.long) for name in VARIANTS]
+)
 def test_lint(variant: str) -> None:
     done = helm("lint", "--strict", CHART, values=VARIANTS[variant])
     # Lint only logs a template's refusal.
@@ -127,6 +129,7 @@ def test_no_feature_changes_what_an_upgrade_cannot_change() -> None:
     assert [name for name in VARIANTS if "tuned" not in name and immutable_fields(rendered(name)) != expected] == []
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["", "kms"])
 def test_the_monitor_scrapes_sealed_pods_as_the_job_of_the_alert_rules(name: str) -> None:
     objects = render(VARIANTS["three-tuned"] | {"nameOverride": name})
@@ -139,6 +142,7 @@ def test_the_monitor_scrapes_sealed_pods_as_the_job_of_the_alert_rules(name: str
     assert f'up{{job="{job}"}}' in (ROOT / "packaging/prometheus-alerts.yml").read_text()
 
 
+@pytest.mark.long
 def test_pods_restart_for_new_settings_but_not_for_new_keys_of_the_issuer() -> None:
     values = {"oidc": {"issuer": ISSUER, "keys": KEYS}}
     original = template_of(render(values))
@@ -271,6 +275,7 @@ def test_bad_values_are_refused_without_showing_secrets(values: Object, cause: s
     assert SECRET not in done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_a_release_name_that_pods_cannot_have_is_refused() -> None:
     assert render({}, "n" * 41)
     assert "choose a shorter release name" in helm("template", "n" * 42, CHART, values={}).stderr

@@ -67,7 +67,9 @@ def pod_of(objects: list[Object]) -> Object:
     return pod
 
 
-@pytest.mark.parametrize("variant", VARIANTS)
+@pytest.mark.parametrize(
+    "variant", [pytest.param(name, marks=() if name == "three-extended" else pytest.mark.long) for name in VARIANTS]
+)
 def test_the_api_server_accepts(api: ApiServer, variant: str) -> None:
     options = ["--dry-run=server", f"--namespace={NAMESPACE}", f"--kubeconfig={api.kubeconfig()}"]
     done = helm("install", variant, CHART, *options, values=VARIANTS[variant])
@@ -81,6 +83,7 @@ def test_the_api_server_accepts(api: ApiServer, variant: str) -> None:
             api.call("POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", found)
 
 
+@pytest.mark.long
 def test_an_upgrade_requires_the_journal_and_keeps_the_record_of_the_first_start(
     api: ApiServer, tmp_path: Path
 ) -> None:
@@ -105,6 +108,7 @@ def test_an_upgrade_requires_the_journal_and_keeps_the_record_of_the_first_start
     api.call("DELETE", f"/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims")
 
 
+@pytest.mark.long
 def test_the_dry_run_refuses_a_root_user_and_an_unknown_field(api: ApiServer) -> None:
     status, text = dry_run(api, pod_of(render({"podSecurityContext": {"runAsUser": 0}}, namespace=NAMESPACE)))
     assert status == 403 and "restricted" in text

@@ -38,7 +38,11 @@ def essentials(objects: list[Object]) -> list[object]:
 
 @pytest.mark.parametrize(
     ("release", "variant"),
-    [(PREVIOUS_RELEASE, name) for name in VARIANTS] + [(PREVIOUS_FORMAT, name) for name in PREVIOUS_VARIANTS],
+    [
+        pytest.param(PREVIOUS_RELEASE, name, marks=() if name in ("one-s3", "three") else pytest.mark.long)
+        for name in VARIANTS
+    ]
+    + [pytest.param(PREVIOUS_FORMAT, name, marks=pytest.mark.long) for name in PREVIOUS_VARIANTS],
     ids=str,
 )
 def test_an_upgrade_keeps_names_claims_services_and_pods(tmp_path: Path, release: Release, variant: str) -> None:

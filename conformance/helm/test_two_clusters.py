@@ -17,6 +17,8 @@ from kube_apiserver import ApiServer
 from new_server import SHARES, NewServer, shares_in
 from pages import ROOT, Shell, block
 
+pytestmark = pytest.mark.long
+
 RECIPE = "recipes/containers.md"
 DEFAULT_ISSUER = "https://kubernetes.default.svc.cluster.local"
 

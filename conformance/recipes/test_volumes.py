@@ -196,6 +196,7 @@ def test_the_kernel_maps_a_volume(machine: Machine) -> None:
     assert machine.plaintext("data.img")[1080:1082] == b"\x53\xef", "the magic number of ext4"
 
 
+@pytest.mark.long
 @needs_root
 def test_the_key_of_a_volume_has_a_dependent(machine: Machine) -> None:
     machine.encrypted("volume")

@@ -146,6 +146,7 @@ def test_profiles_form_chains_without_loops(pod: Pod, tmp_path: pathlib.Path) ->
         assert expected in pod.run(f"{outcome} strongroom whoami --profile {name}", AWS_CONFIG_FILE="config", **key)
 
 
+@pytest.mark.long
 def test_a_service_reads_the_token_again_when_its_session_ends(pod: Pod, tmp_path: pathlib.Path) -> None:
     key = pod.shell.run("aws kms create-key --query KeyMetadata.Arn --output text").strip()
     with kubernetes_plugin.running(tmp_path, pod.variables | {"KEY": key, "CLUSTER": "shop"}) as plugin:

@@ -20,6 +20,7 @@ def server(tmp_path_factory: pytest.TempPathFactory, package: pathlib.Path) -> I
         yield machine
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", ["seal", "tls renew", "config check"])
 def test_the_package_is_no_default_beside_another_configuration(server: Machine, command: str) -> None:
     refused = server.attempt(f"mkdir -p other\ncd other\ntouch strongroom.toml\nstrongroom {command}")
@@ -53,6 +54,7 @@ def test_the_gateway_cannot_read_a_folder_that_its_unit_does_not_hide(server: Ma
     server.wait("journalctl -u strongroom-s3 | grep -e '--key: Permission denied'")
 
 
+@pytest.mark.long
 def test_the_remedies_of_the_check_let_the_unit_use_a_folder_and_a_port(server: Machine) -> None:
     server.run(f"install -d -o strongroom /srv/trails\ncp {CONFIG} before")
     configure(server, '[delivery]\nfolder = "/srv/trails"\n[vault]\nlisten = "127.0.0.1:443"\n')
@@ -63,6 +65,7 @@ def test_the_remedies_of_the_check_let_the_unit_use_a_folder_and_a_port(server: 
     server.run(f"systemctl restart strongroom\n{READ_BACK}\ncp before {CONFIG}")
 
 
+@pytest.mark.long
 def test_a_restore_says_that_it_cannot_reach_its_folder(server: Machine) -> None:
     refused = server.attempt("""install -d -m 700 /srv/private /srv/private/copy
         cd /tmp
@@ -70,6 +73,7 @@ def test_a_restore_says_that_it_cannot_reach_its_folder(server: Machine) -> None
     assert "/srv/private/copy: Permission denied" in refused.stderr
 
 
+@pytest.mark.long
 def test_systemd_reads_an_export_exactly(server: Machine, tmp_path: pathlib.Path) -> None:
     text, values = export(Workstation(tmp_path), "systemd")
     server.write("/run/exported.env", text)
@@ -80,6 +84,7 @@ def test_systemd_reads_an_export_exactly(server: Machine, tmp_path: pathlib.Path
     assert {name: variables.get(name) for name in values} == values
 
 
+@pytest.mark.long
 def test_the_unit_of_the_guide_waits_for_its_secrets_and_leaves_no_file(server: Machine) -> None:
     server.run("""useradd --create-home shop
         . /etc/strongroom/admin.env

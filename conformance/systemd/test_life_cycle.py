@@ -30,6 +30,7 @@ print(json.dumps({name: use.get("KmsRequestId") for name, use in uses.items()}))
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("restarts", [2, pytest.param(20, marks=pytest.mark.long)])
 def test_install_restart_under_load_and_restore_elsewhere(network: Network, machine: Machine, restarts: int) -> None:
     answers = {"Host name": ["kms.example.com"], "copy of the passphrase": ["yes"]}

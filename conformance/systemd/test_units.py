@@ -26,6 +26,7 @@ def server(shared: Machine) -> Machine:
     return shared
 
 
+@pytest.mark.long
 def test_a_broken_configuration_is_logged_by_a_reload_and_fails_a_restart(server: Machine) -> None:
     process = server.show("strongroom", "MainPID")
     server.run("strongroom config check")
@@ -39,6 +40,7 @@ def test_a_broken_configuration_is_logged_by_a_reload_and_fails_a_restart(server
     server.wait(READ_BACK)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("unit", ["strongroom", "strongroom-s3"])
 def test_a_reload_right_after_a_restart_is_harmless(server: Machine, unit: str) -> None:
     for _ in range(3):
@@ -70,6 +72,7 @@ def test_the_gateway_cannot_read_the_files_of_the_server(server: Machine) -> Non
     check_isolation(server, *later, "/run/credentials/strongroom.service/unseal", "/run/strongroom/hsm")
 
 
+@pytest.mark.long
 def test_setup_and_status_name_the_cause_of_missing_secret_memory(server: Machine) -> None:
     # The machine has no kernel of its own, so a filter is the only cause that a test can arrange.
     server.edit("strongroom", "[Service]\nSystemCallFilter=~memfd_secret\n")
@@ -81,6 +84,7 @@ def test_setup_and_status_name_the_cause_of_missing_secret_memory(server: Machin
     )
 
 
+@pytest.mark.long
 def test_the_timer_renews_the_certificate(server: Machine) -> None:
     assert server.show("strongroom-tls.timer", "ActiveState") == "active"
     server.run("systemctl start strongroom-tls\ncmp {settings,/etc/strongroom}/server.pem")
@@ -93,11 +97,13 @@ def test_the_timer_renews_the_certificate(server: Machine) -> None:
     server.run(f"{READ_BACK}\nrm -r /run/systemd/system/strongroom-tls.timer.d")
 
 
+@pytest.mark.long
 def test_a_host_name_can_be_added(server: Machine) -> None:
     server.run("strongroom tls renew --add-name eu.kms.example.com\nsystemctl reload strongroom")
     server.wait("curl --cacert settings/ca.pem --connect-to ::127.0.0.1: https://eu.kms.example.com:4599")
 
 
+@pytest.mark.long
 def test_a_reload_reports_a_certificate_that_clients_reject(server: Machine) -> None:
     server.run("systemctl stop strongroom-tls.timer")
     reissue(server, days=-1)

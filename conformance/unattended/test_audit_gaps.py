@@ -53,6 +53,7 @@ def check_history_starts_after(server: AuditedServer, loss: float) -> None:
     assert "deleted" in server.command("audit", "list", "--from=2020-01-01")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_running", [True, False])
 @pytest.mark.parametrize("harm", [pytest.param(it, marks=() if it in QUICK else pytest.mark.long) for it in HARMS])
 def test_a_lost_end_is_a_gap_until_it_is_accepted(server: AuditedServer, harm: str, is_running: bool) -> None:
@@ -95,6 +96,7 @@ def test_a_lost_end_is_a_gap_until_it_is_accepted(server: AuditedServer, harm: s
     check_history_starts_after(server, loss)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("number", "harm"),
     [
@@ -130,6 +132,7 @@ def test_a_wildcard_that_removes_the_log_does_not_hide_the_gap(server: AuditedSe
     health.wait_for(server.status, server.metrics, GAP, "earlier run")
 
 
+@pytest.mark.long
 def test_an_accepted_gap_hides_no_other(server: AuditedServer) -> None:
     for _ in range(4):
         server.call()
@@ -174,6 +177,7 @@ def test_a_removed_segment_makes_room_for_the_next_on_a_full_disk(tmp_path_facto
         assert server.call() in listed(server)
 
 
+@pytest.mark.long
 def test_a_moved_data_folder_is_no_gap(server: AuditedServer) -> None:
     before = server.call()
     server.stop()
@@ -183,6 +187,7 @@ def test_a_moved_data_folder_is_no_gap(server: AuditedServer) -> None:
     assert before in server.request_ids() and server.verify().endswith("intact\n")
 
 
+@pytest.mark.long
 def test_pruning_and_kills_are_no_gap(server: AuditedServer) -> None:
     witness = server.data / "chain-end"
     eventually(witness.exists)

@@ -10,6 +10,8 @@ import pytest
 from audited_server import ACCOUNT, AuditedServer
 from production import Production
 
+pytestmark = pytest.mark.long
+
 
 def test_a_resource_finds_who_changed_its_access(tmp_path: pathlib.Path) -> None:
     with AuditedServer(tmp_path) as server:

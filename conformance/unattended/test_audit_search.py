@@ -4,10 +4,13 @@ import functools
 import json
 import pathlib
 
+import pytest
 from access_api import AccessApi
 from alarms import create_user, refused
 from audited_server import ACCOUNT, AuditedServer
 from dev_server import client
+
+pytestmark = pytest.mark.long
 
 
 def test_the_api_and_the_command_line_apply_all_filters(tmp_path: pathlib.Path) -> None:

@@ -116,6 +116,7 @@ def accept(node: Node, printed: str) -> None:
     node.wait_until_ready()
 
 
+@pytest.mark.long
 def test_a_weekly_backup_outlasts_restarts_and_wrong_clocks(server: Node, clock: MovedClock) -> None:
     backups = server.folder / "backups"
     schedule(server, folder="backups", interval="1w", keep=2)
@@ -312,6 +313,7 @@ def test_what_a_kill_left_is_removed_at_the_next_start(server: Node) -> None:
     assert stored(backup.parent) == [1]
 
 
+@pytest.mark.long
 def test_a_bucket_is_pruned_and_restores_as_the_guide_says(server: Node, clock: MovedClock) -> None:
     (server.folder / "store").mkdir()
     with Deployment(server.folder / "store") as site:

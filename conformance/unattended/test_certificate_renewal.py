@@ -24,6 +24,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[DevServer]:
         yield server
 
 
+@pytest.mark.long
 def test_renewal_is_announced_until_it_succeeds(server: DevServer) -> None:
     authority, kms = Authority.pending(server.connect("acm-pca"), "Root"), server.connect("kms")
     managed = Managed.due_soon(server.connect("acm"), authority)

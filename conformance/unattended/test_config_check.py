@@ -21,6 +21,7 @@ def server() -> Iterator[Supervised]:
         yield server
 
 
+@pytest.mark.long
 def test_the_check_refuses_what_stops_a_start_and_writes_nothing(server: Supervised) -> None:
     server.setup(*SHARES)
     valid, console = server.config.read_text(), f"127.0.0.1:{server.ports[1]}"
@@ -78,6 +79,7 @@ def test_the_check_passes_beside_a_running_server_and_warns_of_optional_folders(
     server.client("kms").create_key()
 
 
+@pytest.mark.long
 @needs_root
 def test_root_checks_with_the_permissions_of_the_server(server: Supervised) -> None:
     server.install_package()
@@ -94,6 +96,7 @@ def test_root_checks_with_the_permissions_of_the_server(server: Supervised) -> N
     server.operate(*CHECK)
 
 
+@pytest.mark.long
 @needs_root
 def test_root_writes_nothing_among_the_files_of_another_user(server: Supervised) -> None:
     server.install_package()

@@ -248,6 +248,7 @@ def test_crls_and_renewals_continue_and_no_crl_omits_a_revocation(server: Server
     server.watch.wait_for_absence(DAMAGED)
 
 
+@pytest.mark.long
 def test_a_damaged_trail_loses_no_event_and_delays_no_other(server: Server) -> None:
     server.start_trail(VICTIM)
     server.wait_for_delivery(server.call(VICTIM))

@@ -10,6 +10,8 @@ from key_report import environment, report
 from moved_clock import MovedClock
 from small_disk import SmallDisk
 
+pytestmark = pytest.mark.long
+
 
 def test_a_last_use_in_the_future_is_undetermined(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clock = MovedClock(tmp_path)
@@ -25,7 +27,6 @@ def test_a_last_use_in_the_future_is_undetermined(tmp_path: pathlib.Path, monkey
         assert report(account, account.root)["summary"]["findings"]["undetermined"] == 2
 
 
-@pytest.mark.long
 def test_a_full_destination_is_named(tmp_path: pathlib.Path) -> None:
     with console_server.running(tmp_path) as server, SmallDisk(tmp_path / "disk", 1) as disk:
         account = Account(server)

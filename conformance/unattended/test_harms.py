@@ -64,6 +64,7 @@ def test_the_table_has_two_routes_or_a_reason_for_each_harm_of_each_service() ->
         assert all((len(set(operations)) < 2) == bool(reason) for operations, reason in routes.values()), service
 
 
+@pytest.mark.long
 def test_keys(site: Site) -> None:
     kms = site.server.connect("kms")
     key, other = (kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
@@ -659,6 +660,7 @@ def test_buckets(site: Site, tmp_path: pathlib.Path) -> None:
         site.check_routes("s3")
 
 
+@pytest.mark.long
 def test_an_ordinary_day_sends_one_summary(
     tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:

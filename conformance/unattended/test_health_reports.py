@@ -56,6 +56,7 @@ def test_a_new_server_is_healthy_and_check_fails_on_any_condition(server: Server
     assert "cannot reach a server" in node.command("status", "--check", status=1)
 
 
+@pytest.mark.long
 def test_the_log_reports_a_condition_once_although_nobody_asks(server: Server) -> None:
     node = server.node
     node.command("seal")

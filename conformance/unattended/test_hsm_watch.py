@@ -8,6 +8,8 @@ import pytest
 from cluster import PASSWORD, Cluster
 from subscriptions import accepted, wait_for
 
+pytestmark = pytest.mark.long
+
 ALICE = {"CLOUDHSM_ROLE": "crypto-user", "CLOUDHSM_PIN": f"alice:{PASSWORD}"}
 EVENTS = 'events = [{ name = "UseHsmKey", resource = "root ca" }, { name = "destroyed", resource = "other" }]'
 

@@ -12,6 +12,8 @@ from console_server import allow, deny, policy
 from harms import Call, Site, new_user
 from nodes import ACCOUNT, Client
 
+pytestmark = pytest.mark.long
+
 ADMINISTRATOR = "arn:aws:iam::aws:policy/AdministratorAccess"
 READ_ONLY = "arn:aws:iam::aws:policy/IAMReadOnlyAccess"
 ASSUME = "sts:AssumeRole"
@@ -108,7 +110,6 @@ def test_lifting_a_deny_or_a_boundary(team: Team) -> None:
     team.promotes("user app can now", lambda: iam.delete_user_permissions_boundary(**app))
 
 
-@pytest.mark.long
 def test_tags_and_names_that_conditions_test(team: Team) -> None:
     iam, app, top = team.iam, {"UserName": "app"}, {"RoleName": "top"}
     tags = [{"Key": "team", "Value": "ops"}]
@@ -122,7 +123,6 @@ def test_tags_and_names_that_conditions_test(team: Team) -> None:
     team.promotes("user app2 can now", lambda: iam.update_user(**app, NewPath="/ops/", NewUserName="app2"))
 
 
-@pytest.mark.long
 def test_a_condition_that_changes(team: Team) -> None:
     def only_from(network: str) -> Call:
         return team.put("user app", "roles", allow(ASSUME, Condition={"IpAddress": {"aws:SourceIp": network}}))
@@ -135,7 +135,6 @@ def test_a_condition_that_changes(team: Team) -> None:
     team.site.causes("reachable", "user app can now", lambda: None)
 
 
-@pytest.mark.long
 def test_a_chain_of_roles(team: Team) -> None:
     iam, top = team.iam, {"RoleName": "top"}
     for role in ("hop", "middle"):
@@ -151,7 +150,6 @@ def test_a_chain_of_roles(team: Team) -> None:
     team.site.causes("reachable", "role middle, which", lambda: None)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("holder", ["user app", "group empty"])
 def test_a_policy_administers_if_it_can_extend_permissions(team: Team, holder: str) -> None:
     own = "arn:aws:iam::*:user/${aws:username}"
@@ -183,7 +181,6 @@ def test_a_repeated_or_narrower_version_is_routine(team: Team) -> None:
     team.version(everything, allow("iam:*", Condition={"Bool": {"aws:MultiFactorAuthPresent": "true"}}))()
 
 
-@pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_one_administrator_is_found_among_10_000_principals(team: Team) -> None:
     iam, staff = team.iam, {"GroupName": "staff"}

@@ -94,6 +94,7 @@ def test_a_deletion_names_its_person_and_outlasts_an_outage_and_a_crash(server: 
     assert len(accepted(webhook, Name="key_deletion_scheduled")) == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("repairs", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(
     server: Node, webhook: Webhook, repairs: bool
@@ -133,6 +134,7 @@ def test_a_broken_backup_folder_and_a_sealed_restart_begin_and_end(
         wait_for(webhook, Name="journal_failing", State="ended")
 
 
+@pytest.mark.long
 def test_each_default_event_arrives_and_harmless_changes_do_not(server: Node, webhook: Webhook) -> None:
     server.settings["delivery"] = {"folder": "trails"}
     (server.folder / "trails").mkdir()
@@ -299,6 +301,7 @@ def test_deleted_material_an_hsm_lockout_and_a_restore_arrive(server: Node, webh
     assert len({message["Id"] for message in accepted(webhook, Name="hsm_lockout")}) == 1
 
 
+@pytest.mark.long
 def test_a_flood_becomes_a_summary_and_hides_no_watched_read(server: Node, webhook: Webhook) -> None:
     events = 'events = ["GetSecretValue", "key_disabled", { name = "value_read", resource = "prod/root-password" }]'
     configure(server, table(webhook, "operators", events))

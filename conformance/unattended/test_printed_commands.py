@@ -15,6 +15,8 @@ from nodes import ACCOUNT, NO_RETRIES, Client, client
 from periods import start_period
 from subscriptions import EVERYTHING, table, wait_for
 
+pytestmark = pytest.mark.long
+
 REGION = "eu-west-1"
 DAY_SECONDS = 24 * 60 * 60
 READ_ONLY = "arn:aws:iam::aws:policy/IAMReadOnlyAccess"
@@ -69,7 +71,6 @@ def test_the_commands_of_events_and_conditions(site: Site) -> None:
     assert "AWS_SECRET_ACCESS_KEY" in site.paste(f"cd /; {reset} --secret-file {server.nodes.folder}/secret")
 
 
-@pytest.mark.long
 def test_the_commands_of_the_status_and_of_the_console(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     server = site.server
     monkeypatch.setenv("STRONGROOM_URL", f"http://localhost:{server.port}")
@@ -87,7 +88,6 @@ def test_the_commands_of_the_status_and_of_the_console(site: Site, monkeypatch: 
         assert not trails.get_trail_status(Name=trail)["IsLogging"]
 
 
-@pytest.mark.long
 def test_the_advice_of_commands(site: Site) -> None:
     site.server.start()
     site.shell(f"strongroom user add app; strongroom key create --alias idle --region {REGION}")
@@ -115,7 +115,6 @@ def test_the_advice_of_commands(site: Site) -> None:
         site.paste(f"{hint}; {encrypt}; strongroom key disable idle {options}")
 
 
-@pytest.mark.long
 def test_a_daily_summary_says_who_got_what_and_lists_its_changes(site: Site) -> None:
     server, clock = site.server, MovedClock(site.server.folder)
     server.program = clock.program

@@ -192,6 +192,7 @@ def unseal(node: Node) -> None:
     node.command("unseal", "--secret-file", "../secret")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("scope", ["server", pytest.param("account", marks=pytest.mark.long)])
 def test_neither_a_standby_nor_a_copy_resolves_the_main_server_s_alert(
     tmp_path_factory: pytest.TempPathFactory, scope: str
@@ -460,6 +461,7 @@ def test_names_stay_text_in_mail_and_a_refused_mail_waits(server: Node) -> None:
         server.reports("webhook_delivery_failing", "SMTP code 552")
 
 
+@pytest.mark.long
 def test_a_bad_mail_setting_is_refused(server: Node) -> None:
     url = f"smtp://127.0.0.1:1?{ADDRESSES}"
     for address, settings, error in [

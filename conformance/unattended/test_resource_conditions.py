@@ -23,6 +23,8 @@ from moved_clock import MovedClock
 from pages import free_ports
 from watched import ACCOUNT, DevServer, assert_healthy
 
+pytestmark = pytest.mark.long
+
 DAY = 86400
 
 
@@ -89,7 +91,6 @@ def test_imported_material_is_reported_before_and_after_its_expiry(server: DevSe
     assert_healthy(server)
 
 
-@pytest.mark.long
 def test_the_material_of_a_key_that_is_pending_deletion_may_expire(server: DevServer) -> None:
     kms = server.connect("kms")
     key = importing.external_key(kms, "SYMMETRIC_DEFAULT", "ENCRYPT_DECRYPT")
@@ -102,7 +103,6 @@ def test_the_material_of_a_key_that_is_pending_deletion_may_expire(server: DevSe
     server.watch.wait_for("key_material_expiring", key)
 
 
-@pytest.mark.long
 def test_events_that_wait_for_domain_time_are_overdue(folder: pathlib.Path, clock: MovedClock) -> None:
     server = DevServer(folder)
     server.program = clock.program
@@ -142,7 +142,6 @@ def test_a_certificate_authority_and_its_crl(server: DevServer) -> None:
     server.watch.wait_for_absence("ca_expired")
 
 
-@pytest.mark.long
 def test_the_certificates_and_backups_of_an_hsm_cluster(folder: pathlib.Path, clock: MovedClock) -> None:
     server = DevServer(folder)
     server.program = clock.program
@@ -169,7 +168,6 @@ def test_the_certificates_and_backups_of_an_hsm_cluster(folder: pathlib.Path, cl
         server.watch.wait_for_absence("hsm_backup_overdue")
 
 
-@pytest.mark.long
 def test_a_key_store_that_is_disconnected_or_whose_proxy_is_gone(folder: pathlib.Path) -> None:
     [port], (certificate, key) = free_ports(1), self_signed(folder, "proxy", HOST)
     options = ["--xks-ca", str(certificate), "--xks-endpoint", f"https://{HOST}=127.0.0.1:{port}"]
@@ -192,7 +190,6 @@ def test_a_key_store_that_is_disconnected_or_whose_proxy_is_gone(folder: pathlib
         server.watch.wait_for("key_store_failing", "failed with XKS_PROXY_NOT_REACHABLE")
 
 
-@pytest.mark.long
 def test_a_failed_rotation_of_a_secret(folder: pathlib.Path) -> None:
     function = f"arn:aws:lambda:us-east-1:{ACCOUNT}:function:rotate"
     with alarms.webhook() as runner, DevServer(folder, "--rotation", f"{function}={runner.url}").running() as server:
@@ -211,7 +208,6 @@ def test_a_failed_rotation_of_a_secret(folder: pathlib.Path) -> None:
         server.watch.wait_for_absence("secret_rotation_overdue")
 
 
-@pytest.mark.long
 def test_a_secret_that_is_nearly_full(server: DevServer) -> None:
     secrets, tag = server.connect("secretsmanager"), "strongroom:keep-versions"
     secrets.create_secret(Name="database", Tags=[{"Key": tag, "Value": "true"}])
@@ -224,7 +220,6 @@ def test_a_secret_that_is_nearly_full(server: DevServer) -> None:
     server.watch.wait_for_absence("secret_nearly_full")
 
 
-@pytest.mark.long
 def test_a_failed_replica_of_a_secret(server: DevServer) -> None:
     secrets, regions = server.connect("secretsmanager"), [{"Region": "eu-west-1"}]
     abroad = dev_server.client(server.endpoint, "secretsmanager", ACCOUNT, region="eu-west-1")
@@ -239,7 +234,6 @@ def test_a_failed_replica_of_a_secret(server: DevServer) -> None:
     server.watch.wait_for_absence("secret_replica_failed")
 
 
-@pytest.mark.long
 def test_a_trail_without_a_destination(server: DevServer) -> None:
     trails = server.connect("cloudtrail")
     objects = [{"DataResources": [{"Type": "AWS::S3::Object", "Values": ["arn:aws:s3"]}]}]
@@ -253,7 +247,6 @@ def test_a_trail_without_a_destination(server: DevServer) -> None:
     server.watch.wait_for_absence("trail_delivery_failing")
 
 
-@pytest.mark.long
 def test_deliveries_that_keep_failing(folder: pathlib.Path) -> None:
     topic, syslog = alarms.topic(ACCOUNT), folder / "syslog.sock"
     (folder / "delivered").mkdir()

@@ -114,6 +114,7 @@ def test_pruning_is_recorded_and_every_reader_works_afterwards(server: AuditedSe
     assert [event["EventName"] for event in found] == ["GenerateRandom"]
 
 
+@pytest.mark.long
 def test_segments_that_were_deleted_by_hand_stay_a_fault(server: AuditedServer) -> None:
     first, *_, last = write_segments(server, 4)
     server.prune(first)
@@ -136,6 +137,7 @@ def damage(segment: pathlib.Path) -> None:
     segment.write_bytes(content)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("alter", [damage, pathlib.Path.unlink])
 def test_pruning_stops_before_a_fault(server: AuditedServer, alter: Callable[[pathlib.Path], None]) -> None:
     *_, last = write_segments(server, 4)
@@ -147,6 +149,7 @@ def test_pruning_stops_before_a_fault(server: AuditedServer, alter: Callable[[pa
     assert "despite a fault" in server.verify()
 
 
+@pytest.mark.long
 def test_a_blanked_segment_does_not_hide_missing_ones(server: AuditedServer) -> None:
     first, *_ = write_segments(server, 3)
     # The server remembers what it has read.
@@ -176,6 +179,7 @@ def write_chain(segment: pathlib.Path, link: bytes, contents: list[bytes]) -> by
     return link
 
 
+@pytest.mark.long
 def test_a_statement_about_forged_segments_explains_nothing(server: AuditedServer) -> None:
     *_, last = write_segments(server, 3)
     server.stop()
@@ -221,6 +225,7 @@ def test_an_interrupted_pruning_can_be_followed_by_a_shorter_one(server: Audited
     server.verify()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("checkpoints", "cause"), [(0, "earlier than they were signed"), (1, "would hide a fault")])
 def test_backdated_records_do_not_expire(server: AuditedServer, checkpoints: int, cause: str) -> None:
     server.start()
@@ -244,6 +249,7 @@ def test_backdated_records_do_not_expire(server: AuditedServer, checkpoints: int
     assert ("despite a fault" in server.verify()) == bool(checkpoints)
 
 
+@pytest.mark.long
 def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None:
     server.start()
     write_large_records(server, create_key(server), 25)
@@ -258,6 +264,7 @@ def test_the_size_limit_keeps_a_rewritten_segment(server: AuditedServer) -> None
     server.verify(status=1)
 
 
+@pytest.mark.long
 def test_a_log_verifies_wherever_a_kill_interrupts_pruning(server: AuditedServer) -> None:
     *_, last = write_segments(server, 3)
     removed = {segment: segment.read_bytes() for segment in server.segments()[:3]}
@@ -321,6 +328,7 @@ def test_records_age_with_the_development_clock(server: AuditedServer) -> None:
     assert "by max_age" in server.verify()
 
 
+@pytest.mark.long
 def test_a_quiet_server_honours_the_age_but_not_a_wrong_clock(production: Node) -> None:
     clock = MovedClock(production.folder)
     production.program = clock.program
@@ -340,6 +348,7 @@ def test_a_quiet_server_honours_the_age_but_not_a_wrong_clock(production: Node) 
     assert "by max_age" in production.command("audit", "verify")
 
 
+@pytest.mark.long
 def test_a_backup_holds_back_pruning_and_restores_a_pruned_log(production: Node) -> None:
     production.start()
     production.connect("kms").list_keys()
@@ -357,6 +366,7 @@ def test_a_backup_holds_back_pruning_and_restores_a_pruned_log(production: Node)
     assert "pruned" in production.command("audit", "verify")
 
 
+@pytest.mark.long
 def test_a_retention_that_keeps_nothing_is_refused(production: Node, server: AuditedServer) -> None:
     for name, values in [("max_age", [0, "0s", "-1d", "90", "3 months"]), ("max_bytes", [0, -1, 500, "10GB"])]:
         for value in values:
@@ -379,6 +389,7 @@ def test_each_node_prunes_its_own_log(nodes: Nodes) -> None:
     assert len(follower.connect("cloudtrail").lookup_events(LookupAttributes=[attribute])["Events"]) == 1
 
 
+@pytest.mark.long
 def test_records_stay_until_a_trail_has_delivered_them(server: AuditedServer) -> None:
     trails, settings = server.folder / "trails", server.folder / "delivery.toml"
     settings.write_text('[delivery]\nfolder = "trails"\ninterval_seconds = 1\n')
@@ -402,6 +413,7 @@ def test_records_stay_until_a_trail_has_delivered_them(server: AuditedServer) ->
     server.verify()
 
 
+@pytest.mark.long
 def test_records_stay_until_syslog_has_received_them(server: AuditedServer) -> None:
     settings = server.folder / "delivery.toml"
     settings.write_text(f"[delivery.syslog]\nsocket = {json.dumps(str(server.folder / 'syslog'))}\n")
@@ -440,6 +452,7 @@ def exhaust(server: AuditedServer, key: str, fill: Callable[[], None]) -> None:
     eventually(is_used_up)
 
 
+@pytest.mark.long
 def test_a_filling_disk_is_announced_and_a_full_one_can_be_pruned(folder: pathlib.Path) -> None:
     with small_disk(folder / "disk", 96 * MIB) as disk, AuditedServer(folder, disk) as server:
         server.start()

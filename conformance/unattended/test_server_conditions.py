@@ -47,6 +47,7 @@ def reload(server: Server) -> None:
     server.node.process.send_signal(signal.SIGHUP)
 
 
+@pytest.mark.long
 def test_the_certificate_in_use_is_announced_30_days_ahead(server: Server, folder: pathlib.Path) -> None:
     node, watch, authority = server.node, Watch.of(server.node), Authority(folder)
     authority.issue("api", 29 * DAY)
@@ -123,6 +124,7 @@ def test_the_certificates_of_other_listeners_and_peers_are_announced(server: Ser
     watch.wait_for("gateway_down", next_step="strongroom s3")
 
 
+@pytest.mark.long
 def test_an_unseal_file_that_would_fail_is_reported_while_the_server_is_open(server: Server) -> None:
     watch, shares = Watch.of(server.node), server.file("initial").read_text()
     server.file("initial").unlink()
@@ -211,6 +213,7 @@ def test_processes_that_keep_failing(folder: pathlib.Path) -> None:
         server.watch.wait_for("gateway_down", "failing")
 
 
+@pytest.mark.long
 def test_an_audit_log_that_cannot_be_written(folder: pathlib.Path) -> None:
     server, wrapper = DevServer(folder), folder / "without-sigxfsz"
     wrapper.write_text(f'#!/bin/sh\ntrap "" XFSZ\nexec {server.program} "$@"')

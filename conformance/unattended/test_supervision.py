@@ -50,6 +50,7 @@ def test_a_reload_does_not_end_a_server_that_reads_its_configuration(server: Sup
     stop(process)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_to_every_process_gives_an_orderly_stop(server: Supervised, number: signal.Signals) -> None:
     server.set_up_with_auto_unseal()

@@ -93,6 +93,7 @@ def test_the_guide_renews_and_renames_without_an_outage(server: Supervised) -> N
     assert not [found for found in server.status()["conditions"] if found["name"].startswith(("tls", "file"))]
 
 
+@pytest.mark.long
 def test_a_renewal_that_cannot_work_changes_nothing(server: Supervised) -> None:
     def check(options: str, expected: str) -> None:
         before = server.files()
@@ -147,6 +148,7 @@ def test_only_the_certificate_from_setup_renews_itself_when_it_is_due(server: Su
     eventually(lambda: shown(server, (server.folder / "ca.pem").read_text()))
 
 
+@pytest.mark.long
 def test_a_certificate_that_no_client_accepts_replaces_none_that_works(server: Supervised) -> None:
     process, first, ca = server.serve(), stored(server), (server.folder / "ca.pem").read_text()
     for chain, cause in [

@@ -170,6 +170,7 @@ def test_the_guides_template_is_filled(server: Node, webhook: Webhook) -> None:
     assert post.message["title"].startswith("Test: ") and post.message["level"] == "info"
 
 
+@pytest.mark.long
 def test_a_bad_template_is_refused(server: Node, webhook: Webhook) -> None:
     for settings, error in [
         ('template = "discrod"', "one of slack, mattermost"),
