@@ -341,6 +341,7 @@ def test_refusals_are_audited(endpoint: Endpoint, connect: Connect) -> None:
         assert culprit in refusal["requestParameters"].values()
 
 
+@pytest.mark.long
 def test_repeated_requests_do_not_fill_the_audit_log(endpoint: Endpoint, connect: Connect) -> None:
     trail, account, stranger = connect("cloudtrail"), endpoint.account(), Account(endpoint.url)
     order, wrong = account.order(WEB), request(names=("www.example.com",))

@@ -174,6 +174,7 @@ def test_acme_names_are_checked_and_merged(acme: Shell) -> None:
     assert "ACME_SERVER" in acme.run('strongroom ca acme "$CA" --host a.example --domain A.example --host a.example')
 
 
+@pytest.mark.long
 def test_certbot(acme: Shell, tls_server: Deployment) -> None:
     issue, chain = block(ACME_GUIDE, "certbot certonly"), "certbot/live/web.example.internal/fullchain.pem"
     trust = issue.splitlines()[0]

@@ -73,6 +73,7 @@ def test_every_authority_template(root: Authority) -> None:
         assert x509.BasicConstraints(True, length) in extensions(certificate)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("key", "family"),
     [

@@ -81,6 +81,7 @@ def test_who_am_i_as_a_user_and_as_a_session():
     assert identity["UserId"] == f"{role['RoleId']}:s1"
 
 
+@pytest.mark.long
 def test_key_administrators_cannot_use_and_key_users_cannot_administer():
     administrator, as_administrator = user("key-administrator")
     consumer, as_consumer = user("key-user")

@@ -197,6 +197,7 @@ def test_a_user_of_a_ca_s_key_can_only_verify(me: Workstation) -> None:
     assert [row["Actions"] for row in rows(me, "--key ca")] == [["kms:Verify"]]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "option",
     [
@@ -454,6 +455,7 @@ def test_access_and_the_report_agree_on_an_aws_managed_key(me: Workstation) -> N
     assert listed == set(reported(me, "aws/secretsmanager"))
 
 
+@pytest.mark.long
 def test_removing_a_user_lists_a_key_that_it_created_with_a_policy(me: Workstation) -> None:
     give(me, allow("kms:*"))
     shared = policy(allow("kms:*", Principal={"AWS": [me.account, "111122223333"]}))
@@ -579,6 +581,7 @@ def test_unused_names_what_it_spares_for_an_owner_until_the_share_ends(
         assert (len(answer["Findings"]), answer["Undetermined"]) == (1, [])
 
 
+@pytest.mark.long
 def test_unused_names_every_permission_that_it_has_not_shown_to_be_needed(me: Workstation) -> None:
     names = ["one", "wide", "written", "listed", "idle", *(f"many/{number}" for number in range(6))]
     for name in names:
@@ -635,6 +638,7 @@ def test_unused_keeps_a_prefix_whose_names_were_listed(
     assert left == {(kind, "write"), (kind, "read")}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("holder", ["dave", pytest.param("team", marks=pytest.mark.long)])
 @pytest.mark.parametrize(
     ("kind", "other", "root"),
@@ -749,6 +753,7 @@ def test_removing_a_user_lists_the_kmip_keys_that_it_got(tmp_path: Path) -> None
     assert re.search(f"^KMIP object +db/{fetched}", printed, re.MULTILINE) and kept not in printed, printed
 
 
+@pytest.mark.long
 def test_removing_a_user_lists_the_certificates_whose_private_keys_it_knows(me: Workstation) -> None:
     give(me, allow("acm:*"))
     authority, acm = Authority.root(me.client("acm-pca")), client(me, "acm")

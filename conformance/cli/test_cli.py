@@ -37,6 +37,7 @@ def test_who_am_i():
     assert reply == wanted
 
 
+@pytest.mark.long
 def test_keys_are_described_and_listed(key):
     assert aws("kms", "describe-key", "--key-id", "alias/orders")["KeyMetadata"] == key
     assert {"KeyId": key["KeyId"], "KeyArn": key["Arn"]} in aws("kms", "list-keys")["Keys"]
@@ -52,6 +53,7 @@ def test_encrypt_and_decrypt(key, files):
     assert reply["KeyId"] == key["Arn"]
 
 
+@pytest.mark.long
 def test_the_encryption_context_must_match(key, files):
     encrypt(files, "--encryption-context", "order=7,customer=3")
     decrypt = ["kms", "decrypt", "--ciphertext-blob", "fileb://sealed"]
@@ -61,6 +63,7 @@ def test_the_encryption_context_must_match(key, files):
     fails("InvalidCiphertextException", *decrypt, cwd=files)
 
 
+@pytest.mark.long
 def test_disable_and_enable(key, files):
     encrypt(files)
     aws("kms", "disable-key", "--key-id", key["KeyId"])
@@ -73,6 +76,7 @@ def test_disable_and_enable(key, files):
     aws("kms", "decrypt", "--ciphertext-blob", "fileb://sealed", cwd=files)
 
 
+@pytest.mark.long
 def test_deletion_is_scheduled_and_cancelled():
     key = aws("kms", "create-key")["KeyMetadata"]["KeyId"]
     reply = aws("kms", "schedule-key-deletion", "--key-id", key, "--pending-window-in-days", "7")

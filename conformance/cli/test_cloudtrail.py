@@ -75,6 +75,7 @@ def test_an_event_tells_what_was_done(created, key, account):
     assert created["Username"] == "root"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("attribute, value, expected", [
     ("EventName", "Encrypt", {"Encrypt"}),
     pytest.param("EventName", "Decrypt", set(), marks=pytest.mark.long),

@@ -184,6 +184,7 @@ def test_secret_keys_are_imported(me: Workstation) -> None:
     assert me.run("decrypt -", message) == b"text"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "generate",
     [

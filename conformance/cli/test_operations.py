@@ -247,6 +247,7 @@ def regions(_folder):
     assert configuration["ReplicaKeys"] == [{"Arn": key, "Region": "us-east-1"}]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("run, commands", SCENARIOS)
 def test_scenario(run, commands, tmp_path):
     with succeeded() as found:

@@ -199,6 +199,7 @@ def test_a_folder_s_access_has_subfolders_and_future_names(me: Workstation) -> N
     assert b"also delete" in me.run("access --secret billing/db")
 
 
+@pytest.mark.long
 def test_unused_replaces_no_share_with_an_administrator_s_permission(me: Workstation) -> None:
     me.run("allow lead --secret billing/* --write --share")
     me.run("allow dave --secret billing/* --write", **settings(me, "lead"))

@@ -89,6 +89,7 @@ def test_revoke_fails_while_a_former_key_of_the_alias_is_allowed(me: Workstation
     me.run("revoke dave --key orders")
 
 
+@pytest.mark.long
 def test_an_alias_is_not_confused_with_a_similar_one(me: Workstation) -> None:
     kms, keys = me.client("kms"), {}
     for alias in ("release", "Release", "staging/release"):
@@ -192,6 +193,7 @@ def test_administrators_at_once_lose_no_change(me: Workstation) -> None:
     assert len(me.json("user list")[0]["Permissions"]) == 8
 
 
+@pytest.mark.long
 def test_the_lines_of_unused_leave_exactly_what_was_used(me: Workstation) -> None:
     me.run("key create --alias files")
     me.client("ssm").put_parameter(Name="/shop/host", Value="h", Type="SecureString")

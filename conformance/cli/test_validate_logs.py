@@ -157,6 +157,7 @@ def log_files(delivered):
     return [json.loads(gzip.decompress(delivered.objects[key][0])) for key in delivered.of_kind("CloudTrail")]
 
 
+@pytest.mark.long
 def test_files_hold_each_event_once(delivered):
     events = [event for file in log_files(delivered) for event in file["Records"]]
     names = [event["eventName"] for event in events]
@@ -168,6 +169,7 @@ def test_files_hold_each_event_once(delivered):
     assert all(key.startswith("a/prefix/AWSLogs/000000000000/") for key in delivered.objects)
 
 
+@pytest.mark.long
 def test_the_status_tells_of_delivery(delivered):
     status = delivered.aws("cloudtrail", "get-trail-status", "--name", TRAIL)
     assert not status["IsLogging"]
@@ -175,6 +177,7 @@ def test_the_status_tells_of_delivery(delivered):
     assert not status.get("LatestDeliveryError") and not status.get("LatestDigestDeliveryError")
 
 
+@pytest.mark.long
 def test_what_was_delivered_is_valid(delivered):
     is_valid, said = delivered.validate_logs()
     assert is_valid and "INVALID" not in said, said
@@ -228,6 +231,7 @@ def exchange(delivered, objects):
     objects[first], objects[second] = objects[second], objects[first]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change, said", [
     (with_log(without_event), "hash value doesn't match"),
     pytest.param(with_log(lambda body: body[:30]), "invalid format|hash value doesn't match", marks=pytest.mark.long),
@@ -259,6 +263,7 @@ def test_what_was_changed_is_invalid_to_both(delivered, change, said):
     assert code == 1 and any(text in own for text in texts), own
 
 
+@pytest.mark.long
 def test_what_the_stock_cli_does_not_see_is_seen(delivered):
     with delivered.changed() as objects:
         with_log(lambda body: body + b"more")(delivered, objects)
@@ -274,6 +279,7 @@ def test_what_the_stock_cli_does_not_see_is_seen(delivered):
         assert code == 1 and "the digest given with --digest is missing" in said, said
 
 
+@pytest.mark.long
 def test_keys_of_another_server_prove_nothing(delivered, tmp_path):
     others = json.loads(delivered.keys.read_text())
     others["PublicKeyList"] = []
@@ -284,6 +290,7 @@ def test_keys_of_another_server_prove_nothing(delivered, tmp_path):
     assert code == 1 and "public key not found" in said, said
 
 
+@pytest.mark.long
 def test_a_bucket_that_fails_is_told_and_made_good(delivered):
     """Last: it goes on with the trail."""
     delivered.store.failing = (503, "SlowDown")

@@ -7,6 +7,7 @@ from aws_lambda_powertools.utilities.parameters import GetParameterError, SSMPro
 from parameter_clients import tag_list
 
 
+@pytest.mark.long
 def test_the_aws_cli_calls_every_operation(account: str) -> None:
     root, tagged = Credentials(account, "test"), "--resource-type Parameter --resource-id /a/b"
     for command, query, expected in [

@@ -43,6 +43,7 @@ def shell(tmp_path: pathlib.Path, account: str) -> Shell:
     return shell
 
 
+@pytest.mark.long
 def test_the_guide_to_parameters(shell: Shell, ssm: Client, iam: Client, account: str) -> None:
     store, versions, access, run, reference, delete = blocks("docs/operations/parameters.md")
     printed = shell.run(store, versions, access, '. ./shop.env && echo "$AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY"')

@@ -85,6 +85,7 @@ def test_no_parameter_value_is_stored_or_reported_in_plaintext(production: Secre
         assert not any(encoded in content for encoded in encodings(MARKER)), place
 
 
+@pytest.mark.long
 def test_a_search_for_a_parameter_finds_every_way_to_read_it(server: ConsoleServer) -> None:
     account = Account(server)
     ssm, api, arn = account.client("ssm"), AccessApi(server.endpoint, account.id), arn_of(account.id, "/a/b")
@@ -149,6 +150,7 @@ def can_read(ssm: Client, name: str) -> bool:
     return False
 
 
+@pytest.mark.long
 def test_the_report_lists_exactly_those_who_can_read_a_parameter(server: ConsoleServer) -> None:
     account = Account(server)
     put(account.client("ssm"), "/default/db/password", MARKER)

@@ -39,6 +39,7 @@ WRITES: list[tuple[Json, str]] = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("change", "code"), WRITES, ids=lambda case: ascii(case)[:50])
 def test_a_refused_write_uses_no_version(ssm: Client, change: Json, code: str) -> None:
     put(ssm, "a")
@@ -62,6 +63,7 @@ def test_reserved_names_and_arns_cannot_be_written(ssm: Client, account: str) ->
     assert list(described(ssm)) == [longest]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("operation", "members", "code"),
     [

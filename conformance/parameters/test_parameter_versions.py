@@ -117,6 +117,7 @@ def test_a_label_names_one_version_until_it_moves(ssm: Client) -> None:
             refused(operation, code, Name=name, ParameterVersion=3, Labels=["live"])
 
 
+@pytest.mark.long
 def test_concurrent_writes_count_up_and_a_label_protects_the_oldest_of_100(ssm: Client) -> None:
     texts = [f"value {number}" for number in range(100)]
     with concurrent.futures.ThreadPoolExecutor(4) as pool:

@@ -208,6 +208,7 @@ def check_sessions(findings: Findings) -> None:
             findings.compare(f"after {command}, the session of {chain} works for {port}", probe(), chain in valid)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", SEEDS)
 def test_every_answer_agrees_with_real_calls(new_world: NewWorld, seed: int) -> None:
     world = new_world(seed)
@@ -226,6 +227,7 @@ def shell(world: World, script: str) -> str:
     return subprocess.run(["sh", "-c", script], env=world.me.environment, capture_output=True, text=True).stderr
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_advice_of_unused_breaks_no_call_of_the_period(new_world: NewWorld, seed: int) -> None:
     world = new_world(seed)

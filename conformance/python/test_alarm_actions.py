@@ -75,6 +75,7 @@ def test_denied_calls_raise_an_alarm_and_reach_the_webhook(owner: Account, webho
     assert (post.message["Trigger"]["MetricName"], post.message["Trigger"]["Statistic"]) == ("DeniedCalls", "SUM")
 
 
+@pytest.mark.long
 def test_samples_alarms_and_notifications_survive_restarts(tmp_path: pathlib.Path, webhook: Webhook) -> None:
     webhook.status = 503
     with serving(tmp_path, webhook) as owner:

@@ -49,6 +49,7 @@ def math(expression: str, *queries: Json) -> Json:
 
 # CloudWatch User Guide, "How alarm state is evaluated when data is missing". X breaches, 0 does not, - is missing.
 # The results are for missing, ignore, breaching and notBreaching; = keeps the state.
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("needed", "datapoints", "results"),
     [

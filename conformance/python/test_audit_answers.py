@@ -48,6 +48,7 @@ def listed(account: Account, *options: str) -> list[tuple[set[str], str]]:
     return results
 
 
+@pytest.mark.long
 def test_failed_calls_and_hsm_logins_are_failures(server: ConsoleServer) -> None:
     account = Account(server, DEVELOPMENT_ACCOUNT)
     refused(account.kms.describe_key, "NotFoundException", KeyId="alias/absent")
@@ -90,6 +91,7 @@ def test_failed_rotations_and_object_calls_are_failures(tmp_path: Path) -> None:
         expect_failure(server.data, "GetObject", "NoSuchKey")
 
 
+@pytest.mark.long
 def test_a_person_is_followed_through_chained_roles_and_nobody_else_is(server: ConsoleServer) -> None:
     account, expected = Account(server), dict[str, set[str]]()
     account.client("secretsmanager").create_secret(Name="payroll", SecretString="a")
@@ -141,6 +143,7 @@ def test_a_chain_that_began_long_before_the_period_is_followed(tmp_path: Path, m
             assert (found, "missing" in notes) == ({call}, False), notes
 
 
+@pytest.mark.long
 def test_a_session_whose_start_was_pruned_makes_a_search_incomplete(tmp_path: Path) -> None:
     with running(tmp_path) as server:
         account = Account(server)

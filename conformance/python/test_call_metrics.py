@@ -78,6 +78,7 @@ def test_only_uses_of_a_key_that_is_pending_deletion_are_counted(owner: Account)
     assert total(owner, "PendingDeletionKeyUse") == total(owner, "PendingDeletionKeyUse", KeyArn=doomed) == 2
 
 
+@pytest.mark.long
 def test_invented_regions_cannot_hide_denied_calls(owner: Account) -> None:
     stranger = create_user(owner.client("iam"))
 

@@ -38,6 +38,7 @@ class OnlyKms(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("error", ["KMSInternalException", "AccessDeniedException"])
 @pytest.mark.parametrize(
     ("operation", "action"),

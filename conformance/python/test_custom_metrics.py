@@ -56,6 +56,7 @@ def test_a_metric_has_one_unit(owner: Account) -> None:
     assert not statistics(owner.cloudwatch, "Test", "m", Unit="Seconds")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("spread", "error"), [(1, 1 / 32), (20, 1 / 2)])
 def test_percentiles_are_close_to_the_exact_ones(owner: Account, spread: int, error: float) -> None:
     generator, now = random.Random(spread), time.time()
@@ -70,6 +71,7 @@ def test_percentiles_are_close_to_the_exact_ones(owner: Account, spread: int, er
         assert value == pytest.approx(exact, rel=error), name
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("item", "expected"),
     [
@@ -104,6 +106,7 @@ def test_a_compressed_body_is_expanded_only_for_a_known_caller(owner: Account) -
     refused(stranger.put_metric_data, "InvalidClientTokenId", Namespace="Test", MetricData=data)
 
 
+@pytest.mark.long
 def test_percentiles_of_many_periods_are_complete(owner: Account) -> None:
     now = int(time.time()) // 60 * 60
     minutes = [1, 1439, 1440, 1441, 2880, 2881, 14_000]
@@ -181,6 +184,7 @@ def test_namespaces_are_protected(owner: Account) -> None:
     refused(user.put_metric_data, "AccessDenied", Namespace="Other", MetricData=data)
 
 
+@pytest.mark.long
 def test_data_survives_a_restart(tmp_path: pathlib.Path) -> None:
     with dev_server.running(tmp_path) as endpoint:
         owner = Account(endpoint)

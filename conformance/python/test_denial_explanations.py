@@ -234,6 +234,7 @@ def check_denied_calls(count: int) -> None:
     assert len(services) == 11
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [100, pytest.param(200, marks=pytest.mark.long)])
 def test_denied_calls_of_all_services_name_their_statement(count: int) -> None:
     check_denied_calls(count)

@@ -128,6 +128,7 @@ def test_wrong_signatures_keep_no_parsed_body_and_throttle_nobody(tmp_path: Path
         assert {outcome(call) for call in calls} == {"InvalidSignatureException"}
 
 
+@pytest.mark.long
 def test_only_the_busy_account_is_throttled_and_a_departed_call_is_dropped(tmp_path: Path) -> None:
     waiting = 'queue_waiting{queue="private_keys"}'
     refusals = 'queue_refusals_total{queue="private_keys",reason="%s"}'

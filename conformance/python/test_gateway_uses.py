@@ -5,10 +5,12 @@ import urllib.request
 
 import botocore.session
 import console_server
+import pytest
 from botocore.config import Config
 from console_server import Account, allow
 
 
+@pytest.mark.long
 def test_presigned_urls_of_both_versions_are_uses_that_outlast_a_restart(tmp_path: pathlib.Path) -> None:
     with console_server.running(tmp_path) as server:
         account, keys, sdk = Account(server), {}, botocore.session.get_session()

@@ -144,6 +144,7 @@ COMBINATIONS = [
 ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("spec, algorithm, wrapping", COMBINATIONS)
 def test_every_wrapping_of_every_spec(kms, spec, algorithm, wrapping):
     if not fits(spec, algorithm, wrapping):

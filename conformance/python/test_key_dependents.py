@@ -69,6 +69,7 @@ def wait_for_causes(account: Account, count: int) -> list[str]:
     )
 
 
+@pytest.mark.long
 def test_live_data_under_a_key_that_awaits_deletion_fails_the_check(server: ConsoleServer) -> None:
     account = Account(server, DEVELOPMENT_ACCOUNT)
     key, check = account.key("database"), [server.program, "status", "--check", f"--data={server.data}"]
@@ -91,6 +92,7 @@ def test_live_data_under_a_key_that_awaits_deletion_fails_the_check(server: Cons
     assert "__type" not in client.call("Get", UniqueIdentifier=master)
 
 
+@pytest.mark.long
 def test_the_loss_of_a_needed_key_does_not_end_its_condition(tmp_path: Path) -> None:
     with running(tmp_path) as server:
         account = Account(server)

@@ -260,6 +260,7 @@ def test_damaged_records_are_reported(tmp_path: Path) -> None:
     assert "Grants can be missing, because a record is damaged" in summary["omissions"][0]
 
 
+@pytest.mark.long
 def test_the_commands_of_the_guide_keep_hostile_text_as_text(aged: Account, reader: Json, tmp_path: Path) -> None:
     variables = environment(aged, reader)
     variables["PATH"] = f"{Path(COMMAND[0]).parent}:{variables['PATH']}"

@@ -43,6 +43,7 @@ def test_the_reference_parser_takes_it():
     assert all(family.documentation.endswith(".") for family in families.values())
 
 
+@pytest.mark.long
 def test_calls_of_a_client_are_counted(kms):
     _, before = scrape()
     key = kms.create_key()["KeyMetadata"]["KeyId"]

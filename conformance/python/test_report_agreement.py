@@ -274,6 +274,7 @@ def check_worlds(folder: Path, seeds: range) -> collections.Counter[str]:
     return seen
 
 
+@pytest.mark.long
 def test_the_report_agrees_with_real_calls(tmp_path: Path) -> None:
     check_worlds(tmp_path, range(1))
 

@@ -106,6 +106,7 @@ def judged(requests: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return answers("strongroom-sign", "\n".join(json.dumps(request) for request in requests))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("service", ["kms", pytest.param("s3", marks=pytest.mark.long)])
 def test_signatures_are_alike(service: str) -> None:
     requests = [signed(service, token, case) for token, case in itertools.product([None, TOKEN], cases())]

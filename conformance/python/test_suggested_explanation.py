@@ -39,6 +39,7 @@ def suggestion(server: ConsoleServer, caller: Json, command: str) -> str:
     return f"{suggested} --data {server.data}"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("command", "key", "value"),
     [

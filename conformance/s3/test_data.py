@@ -142,6 +142,7 @@ def test_reads_beside_a_writer_succeed(s3: Client, bucket: str) -> None:
         writer.result()
 
 
+@pytest.mark.long
 @pytest.mark.skipif(buckets.IS_REMOTE, reason="programs/test_s3_histories.py runs longer ones")
 def test_a_random_history_matches_the_model(s3: Client, bucket: str) -> None:
     statuses = histories.run([s3] * 4, bucket, seed=1, phases=["", "Enabled", "Suspended"], rounds=8)

@@ -44,6 +44,7 @@ def summary(trail: Trail) -> list[str]:
     return sorted(f"{event['eventName']} {event['requestParameters'].get('key')}" for event in data_events(trail))
 
 
+@pytest.mark.long
 def test_each_trail_gets_the_calls_that_it_selects(endpoint: str) -> None:
     account = fresh_account()
     s3, arn = client(endpoint, "s3", account), f"arn:aws:s3:::{account}"

@@ -77,6 +77,7 @@ def server(tmp_path: pathlib.Path) -> Iterator[Server]:
     server.stop()
 
 
+@pytest.mark.long
 def test_a_disk_that_fills_during_an_upload_loses_nothing(server: Server) -> None:
     options = Config(
         retries={"total_max_attempts": 1},

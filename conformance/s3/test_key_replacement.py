@@ -204,6 +204,7 @@ def test_earlier_remote_versions_and_unfinished_uploads_stay_counted(remote: Sit
     assert note.startswith("1 object version, 1 unfinished upload at ")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("store", ["folder", pytest.param("remote", marks=pytest.mark.long)])
 def test_a_move_undoes_no_write_and_fails_no_read(request: pytest.FixtureRequest, store: str) -> None:
     site: Site = request.getfixturevalue(store)

@@ -302,6 +302,7 @@ def test_the_gateways_own_objects_are_invisible(site: Site, name: str) -> None:
     refused(site.s3.copy_object, 403, "AccessDenied", Bucket=name, Key="copy", CopySource=f"{name}/{BINDING}")
 
 
+@pytest.mark.long
 def test_abandoned_uploads_leave_nothing(site: Site, s3: Client, name: str) -> None:
     site.s3.put_bucket_versioning(Bucket=name, VersioningConfiguration=ENABLED)
     target = {"Bucket": name, "Key": "k"}

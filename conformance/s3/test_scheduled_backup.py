@@ -125,6 +125,7 @@ def bucket_target(site: Deployment) -> str:
     )
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["folder", pytest.param("bucket", marks=pytest.mark.long)])
 def test_a_lost_machine_is_recovered_with_its_objects(site: Deployment, kind: str) -> None:
     production = Production(site, FOLDER if kind == "folder" else bucket_target(site))
@@ -208,6 +209,7 @@ def test_copies_follow_deletions_and_outlast_a_lost_folder(site: Deployment) -> 
     assert CONDITION not in production.status() and production.pieces() == kept
 
 
+@pytest.mark.long
 def test_a_copy_under_load_is_consistent_after_a_kill(site: Deployment) -> None:
     production, done = Production(site, FOLDER), threading.Event()
     production.s3.put_object(Bucket="orders", Key="steady", Body=LONG)

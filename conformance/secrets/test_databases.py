@@ -49,6 +49,7 @@ def connecting(site: Site, database: Database, arn: str, stages: list[str]) -> I
             client.result()
 
 
+@pytest.mark.long
 def test_a_single_user_rotates_while_clients_connect(site: Site, database: Database) -> None:
     arn = site.enroll(database, note="kept")
     first = site.read(arn)

@@ -15,6 +15,7 @@ NODE = "console.log(JSON.stringify(require('dotenv').parse(fs.readFileSync(proce
 CHANGED_BY_COMPOSE = ["pa$word9", "${X}", "a$$b", "a #b", '"a"b', "'a'b", " before", "after "]
 
 
+@pytest.mark.long
 def test_both_dotenv_libraries_read_an_export_exactly(tmp_path: Path) -> None:
     me = Workstation(tmp_path)
     text, values = export(me, "dotenv")
@@ -24,6 +25,7 @@ def test_both_dotenv_libraries_read_an_export_exactly(tmp_path: Path) -> None:
     assert json.loads(printed) == values
 
 
+@pytest.mark.long
 def test_an_export_follows_the_documented_rule_of_docker(tmp_path: Path) -> None:
     text, values = export(Workstation(tmp_path), "docker")
     lines = [line.removesuffix("\r").lstrip() for line in text.split("\n")]
@@ -43,6 +45,7 @@ def read_with_compose(me: Workstation, text: bytes) -> dict[str, str]:
     return {name: value.replace("$$", "$") for name, value in found.items()}
 
 
+@pytest.mark.long
 def test_compose_reads_an_export_exactly(tmp_path: Path) -> None:
     me = Workstation(tmp_path)
     awkward = [*ORDINARY, *CHANGED_BY_COMPOSE, PEM, PEM.replace("\n", "\r\n"), "\\", '\\"', "\\$X", "\\0101", "$"]

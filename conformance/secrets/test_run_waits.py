@@ -48,6 +48,7 @@ def create_role(me: Workstation) -> dict[str, str]:
     return no_key | {"AWS_ROLE_ARN": role, "AWS_WEB_IDENTITY_TOKEN_FILE": str(token)}
 
 
+@pytest.mark.long
 def test_run_waits_for_a_stopped_and_then_sealed_server(me: Workstation, server: SecretServer) -> None:
     jobs = [("-s shop/A", {}), ("-s shop/A", create_role(me)), ("--parameter-path /shop", {})]
     server.stop()

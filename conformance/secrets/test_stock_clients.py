@@ -4,11 +4,13 @@ import base64
 import json
 import pathlib
 
+import pytest
 from aws_cli import Credentials, aws, fails
 from aws_secretsmanager_caching import InjectKeywordedSecretString, SecretCache, SecretCacheConfig
 from dev_server import Client
 
 
+@pytest.mark.long
 def test_the_aws_cli(account: str, tmp_path: pathlib.Path) -> None:
     root = Credentials(account, "test")
     (tmp_path / "value").write_bytes(bytes(range(256)))

@@ -173,6 +173,7 @@ def patch_and_hash(call: Transcript) -> None:
         call(f"POST transit/{path}", input=TEXT, algorithm="sha2-512", format="base64")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "scenario",
     [
