@@ -25,7 +25,6 @@ def follow(folder: pathlib.Path, page: str, *checks: str) -> str:
     return printed
 
 
-@pytest.mark.long
 def test_first_steps(tmp_path: pathlib.Path) -> None:
     rotations = """for key in $KEY $IMPORTED; do
         aws kms list-key-rotations --key-id $key --query 'Rotations[].RotationType' --output text; done"""

@@ -184,7 +184,6 @@ def test_the_script_stops_before_it_would_exceed_a_quota(bao: Client, tmp_path: 
         me.run("vault-plan check --users 1 --roles 1 --keys 2")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 9))])
 def test_random_policies_move_no_wider(bao: Client, tmp_path: Path, seed: int) -> None:
     dice, names = random.Random(seed), [f"r{number}" for number in range(8)]

@@ -9,7 +9,6 @@ from machines import Machine
 pytestmark = pytest.mark.timeout(600)
 
 
-@pytest.mark.long
 def test_rotation_backup_and_restore(machine: Machine) -> None:
     set_up(machine)
     machine.run("systemctl enable --now strongroom-s3")
