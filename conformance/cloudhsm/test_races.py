@@ -58,7 +58,6 @@ def zeroize_during_backups(cluster: Cluster, client: dict[str, str]) -> None:
             one.result()
 
 
-@pytest.mark.long
 def test_a_zeroized_hsm_never_answers_again(cluster: Cluster) -> None:
     owner = cluster.owner
 

@@ -62,7 +62,6 @@ def test_a_compromised_key_is_replaced_once_its_access_is_confirmed(console: Con
     assert account.client("secretsmanager").get_secret_value(SecretId="card")["SecretString"] == "4111"
 
 
-@pytest.mark.long
 def test_an_obstacle_blocks_the_start_and_a_later_one_is_no_success(console: Console, account: Account) -> None:
     former = key_with_secret(account)
     console.sign_in(account.user("alice", allow("*"), deny("kms:UpdateAlias")), f"keys/{former}/replace")

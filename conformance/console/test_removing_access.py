@@ -136,7 +136,6 @@ def test_an_mfa_device_that_outlives_its_user_is_reported(console: Console, acco
     refused(account.iam.get_user, "NoSuchEntity", UserName="bob")
 
 
-@pytest.mark.long
 def test_the_last_administrator_keeps_the_mfa_device_that_they_need(console: Console, account: Account) -> None:
     account.user("bob", allow("*", Condition={"Bool": {"aws:MultiFactorAuthPresent": "true"}}))
     attach_everything(account.iam, "bob")

@@ -55,7 +55,6 @@ def test_create_with_the_keyboard_and_copy_one_field(console: Console, account: 
     check_accessible(console)
 
 
-@pytest.mark.long
 def test_an_edit_changes_only_what_was_edited(console: Console, account: Account) -> None:
     secrets = account.client("secretsmanager")
     rest = r'"9":12345678901234567890,"pem":"a\r\n\u00e9","more":{"a": [1.0, "},"]},"":null}'

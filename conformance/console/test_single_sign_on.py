@@ -164,7 +164,6 @@ def test_login_gives_both_command_lines_one_identity(browser: Browser, server: C
     assert "not signed in" in terminal.run(credentials, 1)
 
 
-@pytest.mark.long
 def test_each_server_keeps_its_session(browser: Browser, server: ConsoleServer, tmp_path: Path) -> None:
     # The client knows a server only by its URL.
     terminal, other = Terminal(tmp_path, server, browser), server.endpoint.replace("127.0.0.1", "localhost")

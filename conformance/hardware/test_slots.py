@@ -32,7 +32,6 @@ def test_a_removal_that_is_killed_at_any_step_happens_completely_or_not_at_all(s
     interrupt_each_step([server], "only", "remove")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "source"),
     [pytest.param("80dc7dd-server", "backup", marks=pytest.mark.long), ("services/15d55315-server", "folder")],

@@ -67,7 +67,7 @@ def variables(cluster: Cluster) -> dict[str, str]:
         pytest.param("BadInput", marks=pytest.mark.long),
         pytest.param("Libraries", marks=pytest.mark.long),
         "Lifetimes",
-        pytest.param("Logs", marks=pytest.mark.long),
+        "Logs",
         pytest.param("NamedKeys", marks=pytest.mark.long),
         "Recovery",
         "Stores",

@@ -75,7 +75,6 @@ def test_an_outage_of_the_journal_refuses_only_new_objects(site: Site) -> None:
         create(client, "during")
 
 
-@pytest.mark.long
 def test_a_key_in_a_custom_key_store_protects_objects_while_it_is_connected(site: Site) -> None:
     node = site.begin(site.single("a"))
     cluster = Cluster(node)

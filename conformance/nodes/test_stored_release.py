@@ -32,8 +32,8 @@ from stored_access import (
 from stored_checks import check_audit_log, check_reads
 from stored_services import site
 
-# Every change opens a folder of stored version 3, the newest journal, and the snapshots of these commits.
-# `restore/test_stored_journal.py` opens the journals of the other versions.
+# Every change opens a folder of stored version 3, the newest journals of versions 2 and 4, and the backups and
+# snapshots of these commits. `restore/test_stored_journal.py` opens the journals of the other versions.
 QUICK_COMMITS = {"56d01280"}
 COMMITS = [pytest.param(commit, marks=() if commit in QUICK_COMMITS else pytest.mark.long) for commit in VERSIONS]
 NEWEST_OF_VERSION = {version: commit for commit, version in VERSIONS.items()}
@@ -42,6 +42,12 @@ FOLDERS = [
 ]
 NEWEST = NEWEST_OF_VERSION[max(NEWEST_OF_VERSION)]
 NEWEST_ONLY = {commit: pytest.param(commit, marks=() if commit == NEWEST else pytest.mark.long) for commit in VERSIONS}
+QUICK_JOURNALS = {NEWEST_OF_VERSION[2], NEWEST}
+JOURNALS = [
+    pytest.param(commit, marks=() if commit in QUICK_JOURNALS else pytest.mark.long)
+    for commit, version in VERSIONS.items()
+    if version > 1
+]
 
 
 @pytest.fixture
@@ -79,7 +85,6 @@ def test_stored_permissions_can_be_revoked_and_shared_and_still_end(
     assert readable(api, "dave") == {OWN, OF_GROUP}
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("commit", COMMITS)
 def test_a_backup_works_before_and_after_finalizing(nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str) -> None:
     stored = StoredRelease(nodes, f"{commit}-server", monkeypatch)
@@ -121,7 +126,7 @@ def test_an_etcd_snapshot_works_before_and_after_finalizing(
 
 
 @pytest.mark.parametrize("kind", ["server", pytest.param("etcd", marks=pytest.mark.long)])
-@pytest.mark.parametrize("commit", [NEWEST_ONLY[commit] for commit, version in VERSIONS.items() if version > 1])
+@pytest.mark.parametrize("commit", JOURNALS)
 def test_a_journal_recovers_every_resource(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch, commit: str, kind: str
 ) -> None:

@@ -69,7 +69,6 @@ def fails(call: Callable[[], object], code: StatusCode, text: str) -> None:
     assert (caught.value.code(), text in (caught.value.details() or "")) == (code, True), caught.value
 
 
-@pytest.mark.long
 def test_the_guide_and_the_unit_work(endpoint: str, folder: Path) -> None:
     account = fresh_account()
     variables = follow_guide(folder, endpoint, account)

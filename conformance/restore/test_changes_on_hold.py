@@ -133,7 +133,6 @@ def test_a_copy_that_an_operator_has_restored_leaves_nothing_in_the_target_of_a_
     assert key_state(main, key) == "Enabled" and "history_forked" not in conditions(main)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("side", ["journal", pytest.param("store", marks=pytest.mark.long)])
 def test_an_original_that_returns_after_a_recovery_elsewhere_serves_nothing_until_you_choose(
     site: Site, side: str
@@ -236,7 +235,6 @@ def test_a_recovered_server_that_starts_without_its_target_finds_a_promotion_whe
     main.reports("superseded")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("successor", ["original", pytest.param("recovered", marks=pytest.mark.long)])
 def test_a_recovered_server_serves_nothing_once_another_goes_on(site: Site, successor: str) -> None:
     other = site.begin(site.single("a"))

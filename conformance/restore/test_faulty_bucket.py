@@ -48,7 +48,6 @@ def test_a_key_is_copied_despite_each_fault_of_its_upload(site: Site, proxy: Fau
     assert keys(site.restored("b")) == created
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("suffix", [pytest.param(".backup", marks=pytest.mark.long), ".journal"])
 @pytest.mark.parametrize("status", ["403", pytest.param("500", marks=pytest.mark.long)])
 def test_an_unreadable_object_is_bridged(site: Site, proxy: FaultyProxy, suffix: str, status: str) -> None:

@@ -111,7 +111,7 @@ def delete_hsm_user(node: Node) -> Revocation:
     [
         pytest.param(disable_key, marks=pytest.mark.long),
         pytest.param(tag_key, marks=pytest.mark.long),
-        pytest.param(delete_access_key, marks=pytest.mark.long),
+        delete_access_key,
         pytest.param(add_denial, marks=pytest.mark.long),
         pytest.param(set_guardrail, marks=pytest.mark.long),
         delete_on_the_vault_port,

@@ -184,7 +184,6 @@ def test_a_repeated_recovery_does_not_vouch_for_an_earlier_resume(site: Site) ->
     assert "losses cannot be listed again" in recover(other, *first).partition("keys may be missing")[2]
 
 
-@pytest.mark.long
 def test_an_unreadable_history_hides_no_other(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)
@@ -209,7 +208,6 @@ def spoil(file: pathlib.Path, flaw: str) -> None:
             file.parent.symlink_to(file.parent.name)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("flaw", ["empty", pytest.param("unreadable", marks=pytest.mark.long)])
 def test_the_files_before_a_bad_last_one_are_recovered(site: Site, flaw: str) -> None:
     node = site.begin(site.single("a"))
@@ -290,7 +288,6 @@ def test_a_bad_end_of_an_earlier_history_does_not_stop_a_promotion(site: Site, t
     assert new_key(standby) in keys(standby)
 
 
-@pytest.mark.long
 def test_a_wholly_unreadable_journal_is_not_called_a_conflict(site: Site) -> None:
     node = site.begin(site.single("a"))
     destroy(node)
