@@ -68,6 +68,16 @@ async fn an_expired_backup_can_be_restored_for_a_week() {
 }
 
 #[tokio::test]
+async fn a_backup_that_never_expires_outlasts_its_retention_period() {
+    let (bench, _, ids) = with_two_backups().await;
+    for (never_expires, state) in [(true, "READY"), (false, "PENDING_DELETION")] {
+        let input = json!({"BackupId": ids[0], "NeverExpires": never_expires});
+        call(&bench, HOME, "ModifyBackupAttributes", input).await;
+        check(&bench, 100, &[state, "READY"]).await;
+    }
+}
+
+#[tokio::test]
 async fn a_full_store_extends_the_recovery_window_by_a_day() {
     let (bench, is_full) = Bench::with_fillable_store().await;
     let name = store_cluster(&bench, &[]).await;
