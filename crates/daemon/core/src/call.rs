@@ -87,6 +87,9 @@ impl Via {
     }
 }
 
+/// The member of an audit record's additional data that records [`Call::is_part_of_removal`].
+pub const PART_OF_REMOVAL: &str = "partOfRemoval";
+
 /// A check that must pass before each commit of a call. See [`Call::precondition`].
 pub type Precondition<'p> = dyn Fn() -> Result<(), Failure> + Sync + 'p;
 
@@ -111,6 +114,9 @@ pub struct Call<'c> {
     pub input: Input<'c>,
     /// Whether changes are discarded instead of committed.
     pub is_dry_run: bool,
+    /// Whether the server makes this call as a step of removing a group. Whoever removes a group
+    /// does not name its members.
+    pub is_part_of_removal: bool,
     /// A check that replaces the caller's IAM permissions on a user, group or role. It is set only
     /// on the IAM calls that the server makes when an owner shares a resource. No request can set
     /// it.
@@ -186,6 +192,7 @@ impl<'c> Call<'c> {
             source,
             input,
             is_dry_run: false,
+            is_part_of_removal: false,
             delegation: None,
             precondition: None,
             key_version: None,
@@ -543,6 +550,9 @@ impl<'c> Call<'c> {
         };
         let mut additional = trail.additional.clone();
         additional.extend(identity::person_member(&self.caller));
+        if self.is_part_of_removal {
+            additional.push((PART_OF_REMOVAL.to_owned(), Value::Bool(true)));
+        }
         if let (Outcome::Exception { code, .. }, Some(denial)) = (outcome, &trail.denial)
             && code.contains("AccessDenied")
             && let Some(text) = denial.decision.as_ref().and_then(DecisionRecord::to_text)

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strongroom_audit::Record;
+use strongroom_core::call::PART_OF_REMOVAL;
 use strongroom_core::failure::{Failure, Unreadable, log_failure};
 use strongroom_core::harm::pending::{PENDING_CHANGES, PendingChange, Replay};
 use strongroom_core::harm::reach::{Budget, DECISIONS_MAX, Unchecked};
@@ -37,9 +38,6 @@ use openings::Openings;
 use touched::Touched;
 
 pub(crate) const JOB: &str = "the judgement of changes of access";
-/// Marks the audit record of a RemoveUserFromGroup that is a step of removing the group.
-/// Whoever removes a group does not name its members.
-pub(crate) const PART_OF_REMOVAL: &str = "partOfRemoval";
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// The pause of a server without subscriptions, and the longest one after a failure.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use strongroom_audit::Value;
 use strongroom_aws::error::KmsException;
 use strongroom_aws::json::Json;
 use strongroom_aws::query::Form;
@@ -20,7 +19,6 @@ use strongroom_core::threads::locks::{LockClass, WriteGuard};
 use strongroom_service_iam::SERVICE;
 
 use super::policy::covers;
-use crate::outcome::PART_OF_REMOVAL;
 use crate::permissions;
 
 /// Users, groups and roles have ARNs only in this partition.
@@ -190,9 +188,7 @@ impl<'i> Iam<'i> {
         );
         (inner.is_dry_run, inner.delegation) = (is_dry_run, delegation);
         inner.precondition = self.precondition;
-        if self.is_removing_group && row.op.name == "RemoveUserFromGroup" {
-            inner.note_additional(PART_OF_REMOVAL, Value::Bool(true));
-        }
+        inner.is_part_of_removal = self.is_removing_group && row.op.name == "RemoveUserFromGroup";
         let result = Box::pin(request::answer(&inner, row.run)).await;
         self.call.adopt_denial(&inner);
         result.map(|_| inner.take_rehearsed())
