@@ -190,7 +190,7 @@ def test_a_deny_is_reported_if_it_can_apply_to_a_recent_call(site: Site) -> None
 def test_a_condition_that_no_request_meets_is_reported(site: Site) -> None:
     kms = site.server.connect("kms")
     key = kms.create_key()["KeyMetadata"]["Arn"]
-    management, use = (allow(action, Principal={"AWS": ACCOUNT}) for action in ("kms:*KeyPolicy", "kms:Encrypt"))
+    management, use = (allow(action, Principal={"AWS": ACCOUNT}) for action in ("kms:*KeyPolicy", "kms:*crypt"))
 
     def save(*statements: Json) -> harms.Call:
         return lambda: kms.put_key_policy(KeyId=key, Policy=policy(management, *statements))
