@@ -114,8 +114,8 @@ pub struct Call<'c> {
     pub input: Input<'c>,
     /// Whether changes are discarded instead of committed.
     pub is_dry_run: bool,
-    /// Whether the server makes this call as a step of removing a group. Whoever removes a group
-    /// does not name its members.
+    /// Whether the server makes this call as a step of removing a group. That request does not
+    /// name the members, so their loss of access is reported.
     pub is_part_of_removal: bool,
     /// A check that replaces the caller's IAM permissions on a user, group or role. It is set only
     /// on the IAM calls that the server makes when an owner shares a resource. No request can set

@@ -375,7 +375,7 @@ fn actions_of(used: &Use, arn: &str) -> Vec<&'static str> {
     let is_meant = |action: &&str| {
         let (_, operation) = action.split_once(':').unwrap_or_default();
         match (&used.through, used.action.as_str()) {
-            // Whoever writes, as a backup does, must be able to read when the time comes.
+            // A caller that only encrypts, such as a backup job, needs Decrypt for a restore.
             (None, called) if *action == DECRYPT && is_encryption(called) => true,
             (None, called) => called == *action,
             (Some(_), DECRYPT) => operation.starts_with("Get"),

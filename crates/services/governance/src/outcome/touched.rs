@@ -40,7 +40,7 @@ const OTHER_TABLES: [Table; 10] = [
 ];
 
 /// The parts of one account that a change has written. Most changes of users are missing: no
-/// outsider can become one, and such a change names whoever loses access by it.
+/// outsider can become one, and such a change names the user who loses access by it.
 #[derive(Default)]
 pub(super) struct Touched {
     /// The ARNs of keys, secrets and parameters.
